@@ -108,6 +108,8 @@ export {
   STATUS_NAMES,
   type StatusName,
 } from "./error.ts";
+/** @internal This export exists for the console. */
+export { isOutcomeUnknown } from "./error.ts";
 export { type EntryList, type ListOptions, type ReadOptions, type WriteOptions } from "./key_values.ts";
 export { grant, type Lease, renew } from "./lease.ts";
 export { isTokenError } from "./login.ts";

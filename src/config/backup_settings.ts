@@ -12,7 +12,7 @@ const DURATIONS = ["backup-interval", "backup-base-interval", "backup-retention"
 
 export interface BackupSettings {
   readonly address: string;
-  /** The path of the encryption key; empty if the backup is not encrypted. */
+  /** The absolute path of the encryption key, as suggested commands need it; empty if the backup is not encrypted. */
   readonly keyFile: string;
   /** The arguments for the archiver's command, `backup run`. */
   readonly args: readonly string[];
@@ -32,7 +32,8 @@ export function readBackup(settings: Settings): BackupSettings | undefined {
   const args = set.filter((name) => settings.value(name) !== "").flatMap((
     name,
   ) => [`--${name}`, `${settings.value(name)}${isDuration(name) ? "ms" : ""}`]);
-  return { address, keyFile: settings.string("backup-key-file"), args: ["--to", address, ...args] };
+  const keyFile = settings.string("backup-key-file");
+  return { address, keyFile: keyFile && resolve(keyFile), args: ["--to", address, ...args] };
 }
 
 /** Returns the flag's value as a URL, or "" if it is empty. Throws an Error unless it is a backup URL or a path. */

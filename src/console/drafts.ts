@@ -10,7 +10,7 @@ import { who } from "./session.ts";
 import { type Format, isSecretKey } from "../client/inspect/mod.ts";
 
 export interface Draft {
-  /** The key that is being edited, in its text form (`keyText`). */
+  /** The key that is being edited, in its text form (`shownKey`). */
   readonly name: string;
   readonly text: string;
   readonly format: Format;
@@ -27,6 +27,9 @@ interface Kept extends Draft {
 const STORAGE_KEY = "keelson.drafts";
 
 const kept = signal<readonly Kept[]>(attempt(() => JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? "[]")) ?? []);
+
+/** The drafts that the storage has refused. */
+const unstored = signal<readonly Kept[]>([]);
 
 addEventListener("beforeunload", (event) => kept.value.length > 0 && event.preventDefault());
 
@@ -48,13 +51,26 @@ export function dropDraft(draft: Draft | undefined): void {
   if (draft !== undefined) store(kept.peek().filter((other) => other !== draft));
 }
 
+/** Whether a draft would be lost in a reload, because the storage is full or disabled. `name` is as for `findDraft`. */
+export function isTooLargeToStore(name?: string): boolean {
+  return unstored.value.some((draft) => draft === findDraft(name));
+}
+
+/** Stores as many drafts as fit, the smallest first. The beforeunload prompt still protects the others. */
 function store(all: readonly Kept[]): void {
   kept.value = all;
-  try {
-    // Remove the old drafts first, so that a reload cannot restore them if the new ones do not fit.
-    sessionStorage.removeItem(STORAGE_KEY);
-    sessionStorage.setItem(STORAGE_KEY, JSON.stringify(all.filter(({ name }) => !isSecretKey(name))));
-  } catch {
-    // The storage is full or disabled. The beforeunload prompt still protects the drafts.
+  const sizeOf = ({ text, base }: Draft) => text.length + (base?.text.length ?? 0);
+  const fitting = all.filter(({ name }) => !isSecretKey(name)).sort((a, b) => sizeOf(a) - sizeOf(b));
+  const left: Kept[] = [];
+  // Remove the old drafts first, so that a reload cannot restore them if the new ones do not fit.
+  attempt(() => sessionStorage.removeItem(STORAGE_KEY));
+  while (fitting.length > 0) {
+    try {
+      sessionStorage.setItem(STORAGE_KEY, JSON.stringify(fitting));
+      break;
+    } catch {
+      left.push(fitting.pop()!);
+    }
   }
+  if (left.length + unstored.peek().length > 0) unstored.value = left;
 }

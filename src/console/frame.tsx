@@ -115,9 +115,9 @@ function Top() {
 
 /** Links to an unsaved draft that is not currently shown. */
 function DraftLink() {
-  const { screen, get } = route.value;
+  const { screen, get, getKey } = route.value;
   const hidden = drafts.value.filter(({ name, base }) =>
-    screen !== "keys" || (base === undefined ? get("new") === "" : get("key") !== name || get("revision") !== "")
+    screen !== "keys" || (base === undefined ? get("new") === "" : getKey("key") !== name || get("revision") !== "")
   );
   if (hidden.length === 0) return null;
   const [{ name, base }] = hidden;

@@ -4,6 +4,8 @@
  */
 
 import { signal } from "@preact/signals";
+import { keyBytes } from "../base/text/key_text.ts";
+import { shownKey } from "./parts/names.ts";
 
 export type Params = Readonly<Record<string, string | number | undefined>>;
 
@@ -13,6 +15,8 @@ export interface Route {
   readonly hash: string;
   /** Returns a query parameter of the fragment, or "" if it is missing. */
   readonly get: (name: string) => string;
+  /** Returns a parameter that names a key or a prefix, as `shownKey` formats it. */
+  readonly getKey: (name: string) => string;
   /** Returns a parameter as plain digits, "" if it is missing or 0, or undefined if it is no revision. */
   readonly getRevision: (name: string) => string | undefined;
 }
@@ -22,7 +26,13 @@ function read(): Route {
   const [screen, query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
   const params = new URLSearchParams(query);
   const get = (name: string) => params.get(name) ?? "";
-  return { screen: screen || "overview", hash, get, getRevision: (name) => revisionOf(get(name)) };
+  return {
+    screen: screen || "overview",
+    hash,
+    get,
+    getKey: (name) => shownKey(keyBytes(get(name))),
+    getRevision: (name) => revisionOf(get(name)),
+  };
 }
 
 /** Commas are accepted, because the screens show revisions with them. */

@@ -121,6 +121,7 @@ export function isOutage(error: unknown): boolean {
 }
 
 const TOO_LATE = "The cluster did not respond in time. It may have no leader.";
+const TOO_LARGE = "The request is larger than the member's --max-request-bytes.";
 
 const EXPLAINED: Readonly<Record<string, string>> = {
   "PERMISSION_DENIED": "Permission denied.",
@@ -130,6 +131,8 @@ const EXPLAINED: Readonly<Record<string, string>> = {
   DEADLINE_EXCEEDED: TOO_LATE,
   "REQUIRED_REVISION_HAS_BEEN_COMPACTED": "This revision has been compacted.",
   "DATABASE_SPACE_EXCEEDED": "The quota is exceeded, so writes are rejected. See Space.",
+  "MESSAGE_TOO_LARGE": TOO_LARGE,
+  "REQUEST_IS_TOO_LARGE": TOO_LARGE,
   "SERVER_STOPPED": "The member that served this page has stopped.",
   UNAVAILABLE: "The member that served this page is not responding.",
 };

@@ -40,7 +40,11 @@ export async function readLease(read: Reader, id: bigint): Promise<LeaseFacts> {
 }
 
 /** Summarizes a lease's keys, as in "workers/1 and 2 more". */
-export function keysText([first]: readonly Uint8Array[], keyCount: number): string {
+export function keysText(
+  [first]: readonly Uint8Array[],
+  keyCount: number,
+  textOf: (key: Uint8Array) => string = keyText,
+): string {
   if (first === undefined) return "no keys";
-  return keyText(first) + (keyCount > 1 ? ` and ${(keyCount - 1).toLocaleString("en")} more` : "");
+  return textOf(first) + (keyCount > 1 ? ` and ${(keyCount - 1).toLocaleString("en")} more` : "");
 }

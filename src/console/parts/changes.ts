@@ -1,8 +1,7 @@
 /** Compare-and-swap writes to keys, and the functions that undo them. */
 
-import { compareBytes } from "../../base/bytes.ts";
-import { keyText } from "../../base/text/key_text.ts";
-import { type KeyValue, KV } from "../../client/messages/mod.ts";
+import { compareBytes, equalBytes } from "../../base/bytes.ts";
+import { Inspect, type KeyValue, KV } from "../../client/messages/mod.ts";
 import { ANY_LEASE, conditionalWrite, EtcdError, prefixRange } from "../../client/mod.ts";
 import {
   applyPlan,
@@ -15,8 +14,9 @@ import {
 import { etcd } from "../session.ts";
 import { ask } from "./ask.tsx";
 import { count, counted } from "./format.ts";
+import { shownKey } from "./names.ts";
 import type { Written } from "./write.tsx";
-import { readSignal, writer } from "./writer.ts";
+import { mayBeWritten, readSignal, writer } from "./writer.ts";
 
 /** The most keys that one transaction reads: the default of --max-txn-ops. */
 const READS_MAX = 128;
@@ -25,6 +25,17 @@ const TOO_MUCH: readonly string[] = ["INVALID_ARGUMENT", "RESOURCE_EXHAUSTED"];
 /** Enum values of etcdserverpb.Compare. */
 const CREATE_REVISION = 1;
 const LESS = 2;
+const UNCONFIRMED_MAX = 8;
+
+interface Save {
+  readonly key: Uint8Array;
+  /** Undefined for a deletion. */
+  readonly value: Uint8Array | undefined;
+  readonly revision: bigint;
+}
+
+/** The last saves whose response was lost, each with the revision that it expected. They are no other client's. */
+let unconfirmed: readonly Save[] = [];
 
 /**
  * Writes `value`, or deletes the key if that is undefined, provided that its mod revision is still `revision`. With 0,
@@ -36,8 +47,32 @@ export async function saveValue(
   revision: bigint,
 ): Promise<bigint | undefined> {
   const current = revision === 0n ? undefined : { mod_revision: revision };
-  const { succeeded, header } = await writer.call(KV.txn, conditionalWrite([{ key, current, value }], ANY_LEASE));
-  return succeeded ? header!.revision : undefined;
+  const request = conditionalWrite([{ key, current, value }], ANY_LEASE);
+  const { succeeded, header } = await writer.call(KV.txn, request).catch((error) => {
+    if (mayBeWritten(error)) unconfirmed = [...unconfirmed, { key, value, revision }].slice(-UNCONFIRMED_MAX);
+    throw error;
+  });
+  if (succeeded) return header!.revision;
+  const own = await findOwnSave(key, revision);
+  if (own === undefined) return undefined;
+  if (isSameValue(own.value, value)) return own.revision;
+  return await saveValue(key, value, own.value === undefined ? 0n : own.revision);
+}
+
+function isSameValue(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
+  return one === undefined || other === undefined ? one === other : equalBytes(one, other);
+}
+
+/** Returns the key's last change if that is an unconfirmed save of this page, which had expected `revision`. */
+async function findOwnSave(key: Uint8Array, revision: bigint): Promise<Save | undefined> {
+  const saves = unconfirmed.filter((save) => save.revision === revision && equalBytes(save.key, key));
+  if (saves.length === 0) return undefined;
+  const [last] = (await etcd.call(Inspect.history, { key, limit: 1n }, { signal: readSignal() })).changes;
+  if (last === undefined || last.kv!.mod_revision <= revision) return undefined;
+  const value = last.is_delete ? undefined : last.kv!.value;
+  return saves.some((save) => isSameValue(save.value, value))
+    ? { key, value, revision: last.kv!.mod_revision }
+    : undefined;
 }
 
 /** Reports a put at `revision`. Its undo fails if a client has changed the key since. */
@@ -48,7 +83,7 @@ export function savedAs(key: Uint8Array, revision: bigint, text?: string): Writt
       throw new Error("The key has changed again since, so nothing was undone.");
     }
   };
-  return { text: text ?? `Saved as revision ${count(revision)}: ${keyText(key)}`, undo: { of: keyText(key), run } };
+  return { text: text ?? `Saved as revision ${count(revision)}: ${shownKey(key)}`, undo: { of: shownKey(key), run } };
 }
 
 /** Like `saveValue`, but rejects with an Error on a conflict. */
@@ -79,7 +114,7 @@ export async function transfer(
     failure: [{ request_range: { key: to, count_only: true } }],
   });
   if (succeeded) return header!.revision;
-  const cause = responses[0].response_range!.count > 0n ? `${keyText(to)} exists` : `${keyText(key)} has changed`;
+  const cause = responses[0].response_range!.count > 0n ? `${shownKey(to)} exists` : `${shownKey(key)} has changed`;
   throw new Error(`The key ${cause}, so nothing was written.`);
 }
 

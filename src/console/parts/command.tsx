@@ -2,7 +2,8 @@
 
 import { signal } from "@preact/signals";
 import { utf8 } from "../../base/bytes.ts";
-import { fitsPath, urlText } from "../../base/text/key_text.ts";
+import { strictText } from "../../base/text/strict_utf8.ts";
+import { fitsPath, keyBytes, urlText } from "../../base/text/key_text.ts";
 import { who } from "../session.ts";
 import { Dialog } from "./dialog.tsx";
 import { notify } from "./notice.tsx";
@@ -28,11 +29,16 @@ let current: Commands | undefined;
 
 export const origin = location.origin;
 
-/** Quotes a text as one shell word. The byte escapes of `keyText` need the `$'...'` form. */
+/** Quotes a text as one shell word. The byte escapes of `shownKey` need the `$'...'` form. */
 export function word(text: string): string {
   if (/^[\w./:@%+=-]+$/.test(text)) return text;
   const isEscaped = /\\(?:x[0-9a-f]{2}|\\)/.test(text);
   return isEscaped ? `$'${text.replaceAll("'", "\\'")}'` : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** Formats a command's only argument and its flags. An argument that looks like a flag comes last, after "--". */
+export function argument(text: string, flags = ""): string {
+  return (text.startsWith("-") ? `${flags} -- ${word(text)}` : `${word(text)} ${flags}`).trim();
 }
 
 /**
@@ -46,6 +52,12 @@ export function keelson(): string {
     `${location.protocol}//${location.hostname}:${location.port || (location.protocol === "https:" ? 443 : 80)}`;
   const isDefault = url === "http://localhost:2379" || url === "http://127.0.0.1:2379";
   return `keelson${isDefault ? "" : ` --endpoints=${word(url)}`}${user ? ` --user=${word(user)}` : ""}`;
+}
+
+/** Returns a `keelson watch` command. It runs what follows "--", so a key that looks like a flag goes into a variable. */
+export function watchCommand(name: string, flags: string): string {
+  if (name.startsWith("-")) return `ETCDCTL_WATCH_KEY=${word(name)} ${keelson()} watch ${flags}`;
+  return `${keelson()} watch ${word(name)} ${flags}`;
 }
 
 export function base64(bytes: Uint8Array | string): string {
@@ -110,6 +122,21 @@ export function curlCall({ path }: { readonly path: string }, body: object, isSt
       word(json)
     } |\n  curl -N ${url} -H 'content-type: application/connect+json' --data-binary @-`,
   );
+}
+
+/** Returns a TypeScript expression for the bytes of a key, which is given as `shownKey` formats it. */
+export function bytesLiteral(name: string): string {
+  const bytes = keyBytes(name);
+  const text = strictText(bytes);
+  return text === undefined
+    ? `Uint8Array.of(${bytes.join(", ")})`
+    : `new TextEncoder().encode(${JSON.stringify(text)})`;
+}
+
+/** Like `bytesLiteral`, for a method that also takes a string. */
+export function keyLiteral(name: string): string {
+  const text = strictText(keyBytes(name));
+  return text === undefined ? bytesLiteral(name) : JSON.stringify(text);
 }
 
 /** Returns a program that connects and runs `body`. `messages` lists its imports from "keelson/messages". */

@@ -8,7 +8,7 @@ import { count, counted, size } from "./format.ts";
 const LINES_MAX = 5000;
 
 export interface DiffProps {
-  /** The key, as `keyText` formats it. */
+  /** The key, as `shownKey` formats it. */
   readonly keyName: string;
   readonly before: Uint8Array;
   readonly after: Uint8Array;

@@ -3,7 +3,7 @@
  * add its styles in a way that the Content Security Policy allows.
  */
 
-import { defaultKeymap, history, historyKeymap, indentWithTab } from "@codemirror/commands";
+import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { json, jsonParseLinter } from "@codemirror/lang-json";
 import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, indentOnInput, indentUnit, syntaxHighlighting } from "@codemirror/language";
@@ -63,8 +63,8 @@ function extensions(label: string, format: Format): Extension[] {
     indentOnInput(),
     indentUnit.of("  "),
     history(),
-    // Escape, then Tab, leaves the editor.
-    keymap.of([...defaultKeymap, ...historyKeymap, indentWithTab]),
+    // Tab is not bound, so that it moves the focus. Ctrl+] and Ctrl+[ indent.
+    keymap.of([...defaultKeymap, ...historyKeymap]),
     format === "JSON" ? [json(), linter(jsonParseLinter())] : format === "YAML" ? yaml() : [],
     syntaxHighlighting(COLOURS),
     EditorView.lineWrapping,
@@ -113,15 +113,31 @@ export function openEditor(host: HTMLElement, options: EditorOptions): Editor {
     if (takesFocus) view.focus();
     return editorOf(view, () => view.destroy());
   }
-  const merge = new MergeView({
+  const merge: MergeView = new MergeView({
     a: { doc: theirs, extensions: [...extensions("Current value", format), EditorState.readOnly.of(true)] },
     b: { doc: text, extensions: [...extensions("Your value", format), listener] },
     parent: root,
     root,
     revertControls: "a-to-b",
+    renderRevertControl: () => mergeButton(() => merge.b.focus()),
   });
   merge.b.focus();
   return editorOf(merge.b, () => merge.destroy());
+}
+
+/** A button that copies one difference into the user's value. `onKeyPress` runs after a key has activated it. */
+function mergeButton(onKeyPress: () => void): HTMLElement {
+  const button = document.createElement("button");
+  button.type = "button";
+  button.textContent = "⇝";
+  button.title = button.ariaLabel = "Take their change";
+  button.addEventListener("click", ({ detail }) => {
+    if (detail > 0) return;
+    // CodeMirror listens only for the mouse.
+    button.dispatchEvent(new MouseEvent("mousedown", { bubbles: true, cancelable: true }));
+    onKeyPress();
+  });
+  return button;
 }
 
 function editorOf(view: EditorView, close: () => void): Editor {

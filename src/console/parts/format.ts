@@ -81,3 +81,12 @@ export function minute(timeMs: number): string {
 export function followedBy(text: string, sentence: string | undefined): string {
   return sentence === undefined ? text : `${text.trimEnd().replace(/\.$/, "")}. ${sentence}`;
 }
+
+export function sentence(text: string): string {
+  return text.slice(0, 1).toUpperCase() + text.slice(1);
+}
+
+/** Formats a share as "97 %". It is rounded down, as in the member's findings. */
+export function percent(part: bigint, whole: bigint): string {
+  return `${whole === 0n ? 0 : part * 100n / whole} %`;
+}

@@ -1,7 +1,7 @@
 /** A one-line notification that reports an action and may offer to undo it. */
 
 import { signal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { Icon } from "./icons.tsx";
 
 interface Notice {
@@ -26,14 +26,17 @@ export function dismissNotice(): void {
 
 export function ShownNotice() {
   const notice = shownNotice.value;
+  const element = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (notice === undefined) return;
-    const expire = () => shownNotice.value === notice && dismissNotice();
-    const timer = setTimeout(expire, SHOWN_MS + MS_PER_CHARACTER * notice.text.length);
-    return () => clearTimeout(timer);
+    // A notice that the user points at, or that has the focus, gets another period.
+    const expire = () =>
+      shownNotice.value === notice && !element.current!.matches(":hover, :focus-within") && dismissNotice();
+    const timer = setInterval(expire, SHOWN_MS + MS_PER_CHARACTER * notice.text.length);
+    return () => clearInterval(timer);
   }, [notice]);
   return (
-    <div class="notice" role="status">
+    <div ref={element} class="notice" role="status">
       {notice !== undefined && (
         <div>
           <span class="wrap">{notice.text}</span>

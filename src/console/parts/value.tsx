@@ -7,7 +7,7 @@ import { highlighted } from "./highlight.tsx";
 import { Choice } from "./screen.tsx";
 
 export interface ValueProps {
-  /** The key, as `keyText` formats it. */
+  /** The key, as `shownKey` formats it. */
   readonly keyName: string;
   readonly value: Uint8Array;
 }

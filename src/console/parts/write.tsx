@@ -51,7 +51,8 @@ document.addEventListener(
   ({ detail, x, y }) => (detail > 0 || !isInKeyEvent) && note(`${x} ${y}`, detail > 1),
   true,
 );
-document.addEventListener("input", () => note("", false), true);
+// The editor handles some edits by itself, and the browser then sends no "input" event.
+for (const type of ["beforeinput", "input"]) document.addEventListener(type, () => note("", false), true);
 // A write of several requests would stop halfway if the page closed.
 addEventListener("beforeunload", (event) => isWriting && event.preventDefault());
 

@@ -1,6 +1,6 @@
 /** The requests of the write in progress. Cancel or a deadline ends them, so the write cannot continue later. */
 
-import { EtcdError } from "../../client/mod.ts";
+import { EtcdError, isOutcomeUnknown } from "../../client/mod.ts";
 import type { Cluster } from "../../client/rollback/mod.ts";
 import { etcd, learnWho } from "../session.ts";
 
@@ -43,5 +43,5 @@ export async function relearnWho(): Promise<void> {
 export function mayBeWritten(error: unknown): boolean {
   if (isReading || !(error instanceof EtcdError)) return false;
   // The client doubts even a refusal, because a browser may resend a request. The refusal itself is then the cause.
-  return (error.cause instanceof EtcdError ? error.cause : error).applied === "maybe";
+  return isOutcomeUnknown(error.cause instanceof EtcdError ? error.cause : error);
 }

@@ -1,14 +1,14 @@
+import { type Signal, signal } from "@preact/signals";
 import { useState } from "preact/hooks";
 import type { Backup } from "../../client/messages/mod.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { overview, overviewProblem } from "../cluster.ts";
+import { Kept } from "../kept.ts";
 import { word } from "../parts/command.tsx";
 import { ago, counted, duration, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
-import { Empty, Fact, Head } from "../parts/screen.tsx";
+import { Empty, Fact, Head, Problem } from "../parts/screen.tsx";
 
-/** The restore form suggests a time this far in the past. */
-const SUGGESTED_AGE_MS = 600_000;
 /**
  * The backup is behind if its latest restorable time is older than this, as in the alert KeelsonBackupNotRestorable.
  */
@@ -116,7 +116,7 @@ function BackupView({ backup }: { readonly backup: Backup }) {
               {verifiedMs === 0n ? "None yet" : `From ${ago(verifiedMs)}`}
             </Fact>
           </dl>
-          <Restore firstMs={Number(firstMs)} />
+          {restorableMs > 0n && <Restore restorableMs={Number(restorableMs)} />}
         </>
       )}
     </>
@@ -137,10 +137,15 @@ function verdictOf(backup: Backup, isLate: boolean): string {
   return lagMs < 1000n ? "Every change is stored" : `Every change is stored, except for the last ${lag}`;
 }
 
+const typedTimes = new Kept<Signal<string | undefined>>(1);
+
 /** Shows the restore command for a local time that the user picks. */
-function Restore({ firstMs }: { readonly firstMs: number }) {
-  const [chosen, setChosen] = useState(() => localText(Math.max(firstMs + 1000, Date.now() - SUGGESTED_AGE_MS)));
-  const moment = new Date(chosen);
+function Restore({ restorableMs }: { readonly restorableMs: number }) {
+  // Only the latest time is known to be restorable, since a timeline may have gaps. It is kept to the millisecond,
+  // because a new backup may not reach back to the start of that second.
+  const [suggestedMs] = useState(restorableMs);
+  const typed = typedTimes.get("", () => signal(undefined));
+  const moment = new Date(typed.value ?? suggestedMs);
   const isTime = !Number.isNaN(moment.getTime());
   return (
     <section class="section" aria-labelledby="restore">
@@ -150,20 +155,24 @@ function Restore({ firstMs }: { readonly firstMs: number }) {
         <input
           type="datetime-local"
           step={1}
-          value={chosen}
-          onInput={(event) => setChosen(event.currentTarget.value)}
+          value={typed.value ?? localText(suggestedMs)}
+          onInput={(event) => typed.value = event.currentTarget.value}
         />
       </label>
+      {moment.getTime() > restorableMs && (
+        <Problem text={`The backup is restorable only up to ${time(restorableMs)}.`} />
+      )}
       {isTime && (
         <pre class="code" tabIndex={0}>
-          keelson backup restore {fromFlag()} --to-time {moment.toISOString().replace(/\.\d+/, "")} --dry-run
+          keelson backup restore {fromFlag()} --to-time {moment.toISOString().replace(".000", "")} --dry-run
         </pre>
       )}
       <p class="quiet">
         This reports what would be restored, and writes nothing. Replace <code>--dry-run</code> with{" "}
         <code>--data-dir restored</code>{" "}
         to create the data directory of a new member. This cluster is not affected. A time before the current timeline
-        selects the timeline that was live then.
+        selects the timeline that was live then. For an object store, the command needs the same environment variables
+        as the members.
       </p>
     </section>
   );

@@ -26,7 +26,7 @@ const SOUGHT_CHANGES_MAX = 10_000;
 const NOTHING = new Uint8Array(0);
 
 export function History() {
-  const key = route.value.get("key");
+  const key = route.value.getKey("key");
   return (
     <>
       <Head title="History" sub={<span class="mono wrap">{key}</span>} commands={commandsOf(key)}>

@@ -6,9 +6,20 @@ import { utf8Text } from "../../base/bytes.ts";
 import { singleSpan } from "../../base/key_spans.ts";
 import { ask } from "../parts/ask.tsx";
 import { restoreKeys } from "../parts/changes.ts";
-import { base64, type Commands, curlCall, gateway, keelson, typescript, word } from "../parts/command.tsx";
+import {
+  argument,
+  base64,
+  type Commands,
+  curlCall,
+  gateway,
+  keelson,
+  keyLiteral,
+  typescript,
+  word,
+} from "../parts/command.tsx";
 import { count, counted, duration, id } from "../parts/format.ts";
-import { keyBytes, keyText } from "../../base/text/key_text.ts";
+import { keyBytes } from "../../base/text/key_text.ts";
+import { shownKey, withVisibleBlanks } from "../parts/names.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem, Table } from "../parts/screen.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
@@ -128,7 +139,7 @@ function LeaseList({ page, chosen, after }: ListProps) {
       onChoose={(lease) => go("leases", { lease: id(lease.id), after })}
       draw={(lease) => (
         <>
-          <span class="mono cut">{keysText(lease.keys, Number(lease.key_count))}</span>
+          <span class="mono cut">{keysText(lease.keys, Number(lease.key_count), shownKey)}</span>
           <span class="mono quiet small push nowrap">{id(lease.id)}</span>
           <span class="c6 number">{duration(Number(lease.ttl))}</span>
         </>
@@ -154,9 +165,9 @@ function LeaseView({ name }: { readonly name: string }) {
       action: lease.keys.length === 0 ? "Revoke" : `Revoke, and delete ${keys}`,
       run: async () => {
         const { keys } = await readLease(readerOf(readSignal()), ID);
-        const of = keysText(keys, keys.length);
-        const known = new Set(lease.keys.map(keyText));
-        if (keys.some((key) => !known.has(keyText(key)))) {
+        const of = keysText(keys, keys.length, shownKey);
+        const known = new Set(lease.keys.map(shownKey));
+        if (keys.some((key) => !known.has(shownKey(key)))) {
           throw new Error("The lease has gained keys, so it was not revoked.");
         }
         const { header } = await writer.call(Lease.revoke, { ID });
@@ -186,7 +197,7 @@ function LeaseView({ name }: { readonly name: string }) {
       <section class="section">
         <h3>{keyCount > shown.length && `The first ${count(shown.length)} of `}{keys}</h3>
         <ul class="links">
-          {shown.map(keyText).map((key) => (
+          {shown.map(shownKey).map((key) => (
             <li key={key}>
               <a class="mono wrap" href={href("keys", { key })}>{key}</a>
             </li>
@@ -198,7 +209,7 @@ function LeaseView({ name }: { readonly name: string }) {
 }
 
 function QueueList({ page, chosen, after }: ListProps) {
-  const queues = lockNamesOf(page.leases);
+  const queues = lockNamesOf(page.leases).map((queue) => ({ ...queue, name: withVisibleBlanks(queue.name) }));
   const isCut = page.leases.some(({ keys, key_count }) => keys.length < key_count);
   if (page.lease_count === 0n) {
     return (
@@ -257,7 +268,7 @@ function QueueView({ name, leases }: { readonly name: string; readonly leases: r
       {entries.length > 0 && (
         <Table label="Queue" titles={["Position", "Lease", "Value"]} heads={<th class="number">TTL</th>}>
           {entries.map(({ kv, role }, index) => (
-            <tr key={keyText(kv.key)}>
+            <tr key={shownKey(kv.key)}>
               <td class="wrap">
                 <Position kv={kv} role={role} index={index} />
               </td>
@@ -285,7 +296,7 @@ function Position({ kv, role, index }: QueueEntry & { readonly index: number }) 
   if (role === "waiter") return <>{index === 1 ? "Next" : `No. ${index + 1} in line`}</>;
   return (
     <>
-      Other key: <a class="mono" href={href("keys", { key: keyText(kv.key) })}>{keyText(kv.key)}</a>
+      Other key: <a class="mono" href={href("keys", { key: shownKey(kv.key) })}>{shownKey(kv.key)}</a>
     </>
   );
 }
@@ -299,10 +310,10 @@ function commandsOf(lease: string, lock: string): Commands {
   if (lock !== "") {
     const { key, range_end } = prefixRange(keyBytes(`${lock}/`));
     return {
-      keelson: `${keelson()} locks ${word(lock)}`,
+      keelson: `${keelson()} locks ${argument(lock)}`,
       curl: gateway("kv/range", { key: base64(key), range_end: base64(range_end), sort_target: "CREATE" }),
       typescript: typescript(
-        `const entries = await etcd.list(${JSON.stringify(`${lock}/`)});\n` +
+        `const entries = await etcd.list(${keyLiteral(`${lock}/`)});\n` +
           "console.table(entries.toSorted((a, b) => a.createRevision - b.createRevision));",
       ),
     };

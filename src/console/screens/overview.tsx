@@ -1,14 +1,9 @@
 import { CERTIFICATE_WARNING_DAYS, daysUntil, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
-import {
-  type ClusterEvent,
-  type Finding,
-  Inspect,
-  type MemberState,
-  type OverviewResponse,
-} from "../../client/messages/mod.ts";
+import { type ClusterEvent, Inspect, type MemberState, type OverviewResponse } from "../../client/messages/mod.ts";
 import { overview, overviewProblem } from "../cluster.ts";
 import { type Commands, gateway, keelson, typescript } from "../parts/command.tsx";
-import { count, counted, duration, id, ms, size, time } from "../parts/format.ts";
+import { FindingCard, PROBLEM, Remedy } from "../parts/findings.tsx";
+import { count, counted, duration, id, ms, percent, sentence, size, time } from "../parts/format.ts";
 import { Icon, Tag } from "../parts/icons.tsx";
 import { Fact, Head, Meter, Table } from "../parts/screen.tsx";
 import { Spark } from "../parts/charts/spark.tsx";
@@ -16,8 +11,6 @@ import { useLoaded } from "../parts/use_loaded.ts";
 import { href } from "../route.ts";
 import { etcd, who } from "../session.ts";
 
-/** A value of the enum keelson.v1.Severity. */
-const PROBLEM = 1;
 const ROLES = ["Unreachable", "Leader", "Follower", "Learner", "Candidate"] as const;
 
 /** The number of recent events that are listed. */
@@ -113,12 +106,12 @@ function State({ state }: { readonly state: OverviewResponse }) {
             <dt>Space</dt>
             <dd>{size(quota.used)}</dd>
             <dd class="small quiet">
-              {quota.limit === 0n ? "no quota" : `${Math.round(share * 100)} % of ${size(quota.limit)}`}
+              {quota.limit === 0n ? "no quota" : `${percent(quota.used, quota.limit)} of ${size(quota.limit)}`}
             </dd>
             {quota.limit > 0n && (
               <dd>
                 <Meter
-                  label={`${Math.round(share * 100)} % of the quota is used`}
+                  label={`${percent(quota.used, quota.limit)} of the quota is used`}
                   parts={[[share, share >= QUOTA_WARNING_RATIO ? "bad" : "all"]]}
                 />
               </dd>
@@ -141,43 +134,6 @@ function CallsSpark() {
   const { value: series } = useLoaded((signal) => etcd.call(Inspect.series, {}, { signal }), [], SPARK_MS);
   const line = series?.lines.find(({ name }) => name === "calls_per_second");
   return <Spark values={line?.values ?? []} />;
-}
-
-function FindingCard({ group }: { readonly group: readonly Finding[] }) {
-  const [{ severity, about, what }, ...others] = group;
-  const remedies = [...new Set(group.map(({ remedy }) => remedy))];
-  const isProblem = severity === PROBLEM;
-  return (
-    <li class={isProblem ? "bad" : ""}>
-      <Icon name={isProblem ? "bad" : "warn"} />
-      <strong class="wrap">
-        <span class="hidden">{isProblem ? "Problem: " : "Warning: "}</span>
-        {about} {what}
-      </strong>
-      {others.length > 0 && (
-        <details>
-          <summary>
-            {others.length} more of this kind, about {[...new Set(others.map(({ about }) => about))].join(", ")}
-          </summary>
-          {others.map(({ about, what }, index) => <p key={index} class="wrap">{about} {what}</p>)}
-        </details>
-      )}
-      {remedies.map((remedy) => <Remedy key={remedy} text={remedy} />)}
-    </li>
-  );
-}
-
-/** Shows a remedy, with the text between backticks formatted as code. */
-function Remedy({ text }: { readonly text: string }) {
-  return (
-    <p class="wrap">
-      {sentence(text).split("`").map((part, index) => index % 2 === 1 ? <code key={index}>{part}</code> : part)}
-    </p>
-  );
-}
-
-function sentence(text: string): string {
-  return text.slice(0, 1).toUpperCase() + text.slice(1);
 }
 
 function Member({ member }: { readonly member: MemberState }) {

@@ -7,7 +7,7 @@ import { Kept } from "../kept.ts";
 import { type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
 import { follow } from "../parts/follow.ts";
 import { counted, ms, shortTime, size, time } from "../parts/format.ts";
-import { keyText } from "../../base/text/key_text.ts";
+import { shownKey } from "../parts/names.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
@@ -151,12 +151,12 @@ function nameOf({ method }: SlowCall): string {
 
 function keysOf({ key, range_end: end }: SlowCall): string {
   if (key.length === 0) return "";
-  if (end.length === 0) return keyText(key);
+  if (end.length === 0) return shownKey(key);
   const isFirst = key.length === 1 && key[0] === 0;
   const isLast = end.length === 1 && end[0] === 0;
   if (isFirst && isLast) return "all keys";
-  if (equalBytes(end, prefixEnd(key))) return `${keyText(key)}…`;
-  return `${isFirst ? "the first key" : keyText(key)} … ${isLast ? "the last key" : keyText(end)}`;
+  if (equalBytes(end, prefixEnd(key))) return `${shownKey(key)}…`;
+  return `${isFirst ? "the first key" : shownKey(key)} … ${isLast ? "the last key" : shownKey(end)}`;
 }
 
 const PHASES: readonly (readonly [name: keyof Phases, text: string, className: string])[] = [
@@ -185,7 +185,7 @@ function CallView({ call, onClose }: { readonly call: SlowCall; readonly onClose
           <>
             <dt>Keys</dt>
             <dd class="mono wrap">
-              {end.length === 0 ? <a href={href("keys", { key: keyText(key) })}>{keysOf(call)}</a> : keysOf(call)}
+              {end.length === 0 ? <a href={href("keys", { key: shownKey(key) })}>{keysOf(call)}</a> : keysOf(call)}
             </dd>
           </>
         )}

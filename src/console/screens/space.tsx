@@ -1,27 +1,33 @@
-import { signal } from "@preact/signals";
-import { useState } from "preact/hooks";
-import { Inspect, KV, Maintenance, type SpaceResponse, type Use } from "../../client/messages/mod.ts";
+import { useMemo, useState } from "preact/hooks";
+import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
+import { Inspect, KV, Maintenance, type Quota, type SpaceResponse, type Use } from "../../client/messages/mod.ts";
+import { EtcdError } from "../../client/mod.ts";
 import { overview } from "../cluster.ts";
 import { ask } from "../parts/ask.tsx";
-import { base64, type Commands, curlCall, keelson, typescript, word } from "../parts/command.tsx";
-import { count, size, time } from "../parts/format.ts";
-import { Icon } from "../parts/icons.tsx";
-import { keyBytes, keyText } from "../../base/text/key_text.ts";
+import { argument, base64, bytesLiteral, type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
+import { FindingCard } from "../parts/findings.tsx";
+import { readThroughOutages } from "../parts/follow.ts";
+import { count, counted, percent, size, time } from "../parts/format.ts";
+import { Tag } from "../parts/icons.tsx";
+import { keyBytes } from "../../base/text/key_text.ts";
+import { shownKey } from "../parts/names.ts";
 import { Empty, Head, Meter, Problem, Table } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
 import { write, type Written } from "../parts/write.tsx";
 import { writer } from "../parts/writer.ts";
 import { href, route } from "../route.ts";
-import { etcd, explain, mayAdminister, who, writeCount } from "../session.ts";
+import { etcd, mayAdminister, who, writeCount } from "../session.ts";
 
 /** Enum values of etcdserverpb.AlarmRequest. */
 const DEACTIVATE = 2;
 const NOSPACE = 1;
 
 const ROWS_MAX = 100n;
+/** A count is called out of date once the quota's usage has changed by this share. */
+const OUTDATED_RATIO = 0.1;
 
 export function Space() {
-  const prefix = route.value.get("prefix");
+  const prefix = route.value.getKey("prefix");
   const [counting, setCounting] = useState(0);
   const mayCompact = mayAdminister.value && overview.value !== undefined;
   return (
@@ -38,65 +44,53 @@ export function Space() {
   );
 }
 
-/** The space that all keys use, once the current scan has counted all of them. */
-const total = signal<Use | undefined>(undefined);
-
+/** Everything here is live. What uses the space is counted only on request, and so is shown apart, with its time. */
 function QuotaView() {
-  const quota = overview.value?.quota;
+  const { quota, findings = [] } = overview.value ?? {};
   if (quota === undefined) return null;
   const { limit, used, leases } = quota;
-  const whole = Number(limit > 0n ? limit : used) || 1;
-  const share = Math.round(Number(used) / whole * 100);
-  const { live_size: live, history_size: history } = total.value ?? { live_size: used - leases, history_size: 0n };
-  const parts = [["Current values", live], ["History", history], ["Leases", leases]] as const;
-  const colours = ["first", "second", "third"];
+  const alarms = findings.filter(({ code }) => code === "ALARM_NOSPACE");
   return (
     <section class="section">
       <p class="verdict">
         {limit === 0n ? `${size(used)} used, no quota` : `${size(used)} of ${size(limit)} used`}
       </p>
-      <Meter
-        label={limit === 0n ? "What uses the space" : `${share} % of the quota is used`}
-        parts={parts.map(([, bytes], index) => [Math.max(0, Number(bytes)) / whole, colours[index]])}
-      />
-      {total.value !== undefined && (
-        <dl class="legend">
-          {parts.map(([text, bytes], index) => (
-            <div key={text}>
-              <dt>
-                <i class={colours[index]} />
-                {text}
-              </dt>
-              <dd>{size(bytes > 0n ? bytes : 0n)}</dd>
-            </div>
-          ))}
-        </dl>
+      {limit > 0n && (
+        <Meter
+          label={`${percent(used, limit)} of the quota is used`}
+          parts={[[Number(used) / Number(limit), isNearlyFull(quota) ? "bad" : "all"]]}
+        />
       )}
-      {quota.is_alarm_raised && (
-        <div class="findings">
-          <div class="finding bad">
-            <Icon name="bad" />
-            <strong>The quota was exceeded, so writes are rejected</strong>
-            <p>
-              Compact the history or delete keys, then disarm the alarm. Or restart the members with a larger
-              --quota-backend-bytes.
-            </p>
+      {leases > 0n && <p class="quiet small">Leases take {size(leases)} of that.</p>}
+      {alarms.length > 0 && (
+        <ul class="findings">
+          <FindingCard group={alarms}>
             {mayAdminister.value && (
               <p>
                 <button type="button" onClick={() => write(disarm)}>Disarm the alarm</button>
               </p>
             )}
-          </div>
-        </div>
+          </FindingCard>
+        </ul>
       )}
     </section>
   );
 }
 
+function isNearlyFull({ used, limit }: Quota): boolean {
+  return limit > 0n && Number(used) >= Number(limit) * QUOTA_WARNING_RATIO;
+}
+
 async function disarm(): Promise<Written> {
   const read = async () => (await writer.call(Maintenance.alarm, { alarm: NOSPACE })).alarms;
   for (const alarm of await read()) await writer.call(Maintenance.alarm, { ...alarm, action: DEACTIVATE });
-  return { text: (await read()).length === 0 ? "The alarm is disarmed." : "The alarm was raised again at once." };
+  if ((await read()).length > 0) return { text: "The alarm was raised again at once." };
+  const quota = overview.value!.quota!;
+  if (!isNearlyFull(quota)) return { text: "The alarm is disarmed." };
+  return {
+    text: `The alarm is disarmed, but ${percent(quota.used, quota.limit)} of the quota is still used. ` +
+      "It returns with the first write that does not fit.",
+  };
 }
 
 function askToCompact(): void {
@@ -108,7 +102,12 @@ function askToCompact(): void {
     }, will be deleted permanently. Current values are not affected.`,
     action: "Compact the history",
     run: async () => {
-      await writer.call(KV.compact, { revision });
+      try {
+        await writer.call(KV.compact, { revision });
+      } catch (error) {
+        if (!(error instanceof EtcdError) || error.reason !== "REQUIRED_REVISION_HAS_BEEN_COMPACTED") throw error;
+        return { text: `The history before revision ${count(revision)} is already compacted.` };
+      }
       return { text: `Compacted the history before revision ${count(revision)}. The space is freed shortly.` };
     },
   });
@@ -117,19 +116,19 @@ function askToCompact(): void {
 function Largest({ prefix }: { readonly prefix: string }) {
   const [response, setResponse] = useState<SpaceResponse>();
   const [problem, setProblem] = useState("");
-  const [startMs] = useState(Date.now);
-  useRunning(async (signal) => {
-    total.value = undefined;
-    try {
-      const request = { prefix: keyBytes(prefix), limit: ROWS_MAX };
-      for await (const next of etcd.stream(Inspect.space, request, { signal })) {
+  const [startMs, setStartMs] = useState(Date.now);
+  const used = Number(overview.value?.quota?.used);
+  const usedAtStart = useMemo(() => used, [startMs, Number.isNaN(used)]);
+  const isOutdated = Math.abs(used - usedAtStart) > OUTDATED_RATIO * usedAtStart;
+  useRunning((signal) =>
+    readThroughOutages(signal, async () => {
+      const ms = Date.now();
+      for await (const next of etcd.stream(Inspect.space, { prefix: keyBytes(prefix), limit: ROWS_MAX }, { signal })) {
+        setStartMs(ms);
         setResponse(next);
-        if (next.is_done && prefix === "" && who.value!.is_admin) total.value = next.total;
+        setProblem("");
       }
-    } catch (error) {
-      if (!signal.aborted) setProblem(explain(error));
-    }
-  }, []);
+    }, setProblem), []);
   const folders = prefix.match(/[^/]*\//gy) ?? [];
   const largest = response?.uses[0];
   const whole = largest === undefined ? 1 : Number(largest.live_size + largest.history_size) || 1;
@@ -151,7 +150,19 @@ function Largest({ prefix }: { readonly prefix: string }) {
           {problem === "" && (response === undefined ? "Counting" : progressOf(response))}
         </span>
       </div>
+      <p class="quiet small">
+        Counted at {time(startMs)}
+        {!who.value!.is_admin && ", among the keys that you may read"}.
+        {response?.uses.length === Number(ROWS_MAX) &&
+          ` Only the ${ROWS_MAX} largest entries are listed. Among thousands, their sizes are lower bounds.`}
+      </p>
+      {isOutdated && (
+        <p role="status">
+          <Tag kind="warn" text="Out of date" /> The usage has changed since this count. Refresh counts again.
+        </p>
+      )}
       <Problem text={problem} />
+      {response?.is_done && response.total !== undefined && <Legend total={response.total} />}
       {response?.is_done && response.uses.length === 0
         ? (
           <Empty title="No keys here">
@@ -173,7 +184,7 @@ function Largest({ prefix }: { readonly prefix: string }) {
           >
             {response?.uses.map((use) => (
               <UseRow
-                key={keyText(use.name)}
+                key={shownKey(use.name)}
                 use={use}
                 prefix={prefix}
                 whole={whole}
@@ -181,25 +192,36 @@ function Largest({ prefix }: { readonly prefix: string }) {
             ))}
           </Table>
         )}
-      <p class="quiet small">
-        Counted at {time(startMs)}
-        {!who.value!.is_admin && ", among the keys that you may read"}.
-        {response?.uses.length === Number(ROWS_MAX) &&
-          ` Only the ${ROWS_MAX} largest entries are listed. Among thousands, their sizes are lower bounds.`}
-      </p>
     </section>
   );
 }
 
-function progressOf(
-  { is_done: isDone, total, counted_revisions: counted, total_revisions: all }: SpaceResponse,
-): string {
-  if (!isDone) return `Scanned ${Math.floor(Number(counted) / Math.max(1, Number(all)) * 100)} %`;
-  return total === undefined ? "" : `${size(total.live_size + total.history_size)} in ${count(total.key_count)} keys`;
+function progressOf({ is_done: isDone, total, counted_revisions, total_revisions }: SpaceResponse): string {
+  if (!isDone) return `Scanned ${percent(counted_revisions, total_revisions)}`;
+  return total === undefined
+    ? ""
+    : `${size(total.live_size + total.history_size)} in ${counted(total.key_count, "key")}`;
+}
+
+function Legend({ total }: { readonly total: Use }) {
+  const parts = [["Current values", total.live_size, "first"], ["History", total.history_size, "second"]] as const;
+  return (
+    <dl class="legend">
+      {parts.map(([text, bytes, colour]) => (
+        <div key={text}>
+          <dt>
+            <i class={colour} />
+            {text}
+          </dt>
+          <dd>{size(bytes)}</dd>
+        </div>
+      ))}
+    </dl>
+  );
 }
 
 function UseRow({ use, prefix, whole }: { readonly use: Use; readonly prefix: string; readonly whole: number }) {
-  const name = keyText(use.name);
+  const name = shownKey(use.name);
   const path = prefix + name;
   const sum = Number(use.live_size + use.history_size);
   return (
@@ -224,12 +246,12 @@ function UseRow({ use, prefix, whole }: { readonly use: Use; readonly prefix: st
 
 function commandsOf(prefix: string): Commands {
   return {
-    keelson: `${keelson()} space${prefix === "" ? "" : ` ${word(prefix)}`}`,
+    keelson: `${keelson()} space${prefix === "" ? "" : ` ${argument(prefix)}`}`,
     curl: curlCall(Inspect.space, prefix === "" ? {} : { prefix: base64(keyBytes(prefix)) }, true),
     typescript: typescript(
-      `const prefix = new TextEncoder().encode(${
-        JSON.stringify(prefix)
-      });\nfor await (const { uses, is_done } of etcd.stream(Inspect.space, { prefix })) {\n  if (is_done) console.table(uses);\n}`,
+      `const prefix = ${
+        bytesLiteral(prefix)
+      };\nfor await (const { uses, is_done } of etcd.stream(Inspect.space, { prefix })) {\n  if (is_done) console.table(uses);\n}`,
       "Inspect",
     ),
   };

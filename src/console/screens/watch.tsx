@@ -2,11 +2,22 @@ import { useEffect } from "preact/hooks";
 import { clip, contains, prefixSpan } from "../../base/key_spans.ts";
 import { prefixRange } from "../../client/mod.ts";
 import { Kept } from "../kept.ts";
-import { base64, type Commands, gateway, keelson, plainHttp, typescript, word } from "../parts/command.tsx";
+import {
+  argument,
+  base64,
+  type Commands,
+  gateway,
+  keelson,
+  keyLiteral,
+  plainHttp,
+  typescript,
+  watchCommand,
+} from "../parts/command.tsx";
 import { excerptOf } from "../../client/inspect/mod.ts";
 import { Diff } from "../parts/diff.tsx";
 import { count, counted, shortTime, time } from "../parts/format.ts";
-import { keyBytes, keyText } from "../../base/text/key_text.ts";
+import { keyBytes } from "../../base/text/key_text.ts";
+import { shownKey } from "../parts/names.ts";
 import { Rows } from "../parts/rows.tsx";
 import { CommittedInput, Empty, Head, Problem } from "../parts/screen.tsx";
 import { useEvery } from "../parts/use_loaded.ts";
@@ -26,13 +37,13 @@ const NOTHING = new Uint8Array(0);
 const feeds = new Kept<Feed>(FEEDS_MAX, (feed) => feed.stop());
 
 export function Watch() {
-  const { get } = route.value;
-  const key = get("key");
-  const prefix = get("prefix");
+  const { getKey } = route.value;
+  const key = getKey("key");
+  const prefix = getKey("prefix");
   // A watch is refused unless its whole range is readable, so each readable part of the prefix gets its own.
   const span = prefixSpan(keyBytes(prefix));
   const parts = key !== "" || contains(permitted("read"), span) ? [] : clip(permitted("read"), span);
-  const example = parts.length === 0 ? prefix : keyText(parts[0].start);
+  const example = parts.length === 0 ? prefix : shownKey(parts[0].start);
   const spans = parts.length > 0 ? parts.slice(0, RANGES_MAX) : [span];
   const ranges = key === "" ? spans.map(({ start, end }) => ({ from: start, to: end })) : [{ key: keyBytes(key) }];
   const scope = JSON.stringify(ranges);
@@ -85,7 +96,10 @@ export function Watch() {
                   {parts.length > 0 && " that you may read"} appears here.
                 </p>
                 {permitted("write").length > 0 && (
-                  <pre class="code" tabIndex={0}>{`${keelson()} put ${word(key || `${example}hello`)} "$(date)"`}</pre>
+                  <pre
+                    class="code"
+                    tabIndex={0}
+                  >{`${keelson()} put ${argument(key || `${example}hello`)} "$(date)"`}</pre>
                 )}
               </Empty>
             )
@@ -98,7 +112,7 @@ export function Watch() {
                     <span class="c6">Time</span>
                     <span class="c5">Change</span>
                     <span>Key</span>
-                    <span class="push">Value</span>
+                    <span class="push optional">Value</span>
                   </>
                 }
                 rows={events}
@@ -110,7 +124,7 @@ export function Watch() {
                     <span class="quiet small c6">{event.timeMs.value ? shortTime(event.timeMs.value) : ""}</span>
                     <KindOf event={event} />
                     <span class="mono cut" title={event.name}>{event.name}</span>
-                    <span class="mono quiet cut rest">
+                    <span class="mono quiet cut rest optional">
                       {event.value === undefined ? "" : excerptOf(event.name, event.value)}
                     </span>
                   </>
@@ -157,16 +171,15 @@ function EventView({ event, onClose }: { readonly event: EventRow; readonly onCl
 }
 
 function commandsOf(key: string, prefix: string): Commands {
-  const range = key === "" ? `${word(prefix) || '""'} --prefix` : word(key);
   const { key: from, range_end: to } = prefixRange(keyBytes(prefix));
   const create_request = key === "" ? { key: base64(from), range_end: base64(to) } : { key: base64(keyBytes(key)) };
   return {
-    keelson: `${keelson()} watch ${range} --prev-kv`,
+    keelson: key === "" ? watchCommand(prefix, "--prefix --prev-kv") : watchCommand(key, "--prev-kv"),
     curl: plainHttp(key === "" ? "prefix" : "key", keyBytes(key || prefix), "watch") ??
       gateway("watch", { create_request }, true),
     typescript: typescript(
       `for await (const event of etcd.watch(${
-        key === "" ? JSON.stringify(prefix) : `{ key: ${JSON.stringify(key)} }`
+        key === "" ? keyLiteral(prefix) : `{ key: ${keyLiteral(key)} }`
       })) {\n  console.log(event);\n}`,
     ),
   };

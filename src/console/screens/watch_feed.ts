@@ -1,10 +1,10 @@
 /** The events that the Watch screen has collected. They are still collected for a while after the user has left it. */
 
 import { batch, type Signal, signal } from "@preact/signals";
-import { keyText } from "../../base/text/key_text.ts";
 import { timesOf } from "../../client/inspect/mod.ts";
 import { Inspect } from "../../client/messages/mod.ts";
 import type { Watch, WatchEvent } from "../../client/mod.ts";
+import { shownKey } from "../parts/names.ts";
 import { Recent } from "../parts/recent.ts";
 import { etcd, explain } from "../session.ts";
 
@@ -138,7 +138,7 @@ export class Feed {
     const previous = event.previous?.bytes;
     const { revision } = event;
     const timeMs = signal<bigint | undefined>(undefined);
-    const row = { number: ++this.#total, era, revision, key, name: keyText(key), timeMs, value, previous };
+    const row = { number: ++this.#total, era, revision, key, name: shownKey(key), timeMs, value, previous };
     this.#recent.add(row, (value?.length ?? 0) + (previous?.length ?? 0));
     // Render at most once per animation frame, however many events arrive.
     if (!this.#isDrawDue) requestAnimationFrame(() => this.#draw());

@@ -272,7 +272,7 @@ class Walk {
     for (const field of await form.getByRole("textbox").all()) {
       const label = await field.evaluate((input) => input.closest("label")?.textContent ?? "");
       if (/^TTL|quota|Leases|Watchers|Requests/.test(label)) continue;
-      await field.fill(confirmation || (label === "Keys" ? "77" : label.startsWith("Prefix") ? "/typed/" : TYPED));
+      await typeInto(field, confirmation || (label === "Keys" ? "77" : label.startsWith("Prefix") ? "/typed/" : TYPED));
     }
     for (const list of await form.getByRole("combobox").all()) {
       if (await list.inputValue() === "") await list.selectOption({ index: 1 });

@@ -13,8 +13,10 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { cluster } from "./cluster.ts";
+import { commands } from "./commands.ts";
 import { controls } from "./controls.ts";
 import { drafts } from "./drafts.ts";
+import { editing } from "./editing.ts";
 import { useEveryScreen } from "./every_screen.ts";
 import { everyday } from "./everyday.ts";
 import { hostile, NAMES } from "./hostile.ts";
@@ -22,6 +24,7 @@ import { interruptions } from "./interruptions.ts";
 import { failover, gaps, live } from "./live.ts";
 import { longRollback } from "./long_rollback.ts";
 import { much } from "./much.ts";
+import { backupToS3, demo, operating } from "./operating.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
 import { secret } from "./secret.ts";
@@ -58,6 +61,11 @@ try {
       live,
       gaps,
       failover,
+      editing,
+      operating,
+      backupToS3,
+      demo,
+      commands,
       cluster,
       hostile,
       much,

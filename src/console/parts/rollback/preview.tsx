@@ -1,11 +1,11 @@
 /** The difference that a rollback would write. */
 
 import { useState } from "preact/hooks";
-import { keyText } from "../../../base/text/key_text.ts";
 import { type Change, checkPlan, type Findings, kindOf, type Plan, planNotes } from "../../../client/rollback/mod.ts";
 import { etcd } from "../../session.ts";
 import { Diff } from "../diff.tsx";
 import { count, counted, size } from "../format.ts";
+import { shownKey } from "../names.ts";
 import { Rows } from "../rows.tsx";
 import { Fact, Problem } from "../screen.tsx";
 
@@ -68,7 +68,7 @@ function Changes({ preview: { revision, plan, changes } }: { readonly preview: P
       <div class="listing">
         <Rows
           label="Changes, deletions first"
-          scope={`${keyText(plan.prefix)} ${revision} ${plan.baseRevision}`}
+          scope={`${shownKey(plan.prefix)} ${revision} ${plan.baseRevision}`}
           head={
             <>
               <span class="c5">Change</span>
@@ -83,7 +83,7 @@ function Changes({ preview: { revision, plan, changes } }: { readonly preview: P
             return (
               <>
                 <span class={`tag c5 ${tone}`}>{label}</span>
-                <span class="mono cut">{keyText(change.key)}</span>
+                <span class="mono cut">{shownKey(change.key)}</span>
               </>
             );
           }}
@@ -91,10 +91,10 @@ function Changes({ preview: { revision, plan, changes } }: { readonly preview: P
       </div>
       {change === undefined ? <p class="quiet small">Select a key to see its difference.</p> : (
         <>
-          <h3 class="mono wrap">{keyText(change.key)}</h3>
+          <h3 class="mono wrap">{shownKey(change.key)}</h3>
           <Diff
             key={chosen}
-            keyName={keyText(change.key)}
+            keyName={shownKey(change.key)}
             before={change.before?.value ?? NOTHING}
             after={change.after?.value ?? NOTHING}
           />

@@ -2,7 +2,6 @@
 
 import { type Signal, signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { keyText } from "../../../base/text/key_text.ts";
 import {
   currentRevision,
   historySource,
@@ -21,6 +20,7 @@ import { ask } from "../ask.tsx";
 import { count, counted } from "../format.ts";
 import { type Preview, previewOf, PreviewView } from "./preview.tsx";
 import { execute, outcomeText, type Run, RunView } from "./run.tsx";
+import { shownKey } from "../names.ts";
 import { Problem } from "../screen.tsx";
 import { write, type Written } from "../write.tsx";
 
@@ -69,7 +69,7 @@ const states = new Kept<Signal<State>>(ROLLBACKS_MAX);
 const runs = new Kept<Signal<Run | undefined>>(ROLLBACKS_MAX);
 
 export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
-  const name = keyText(prefix);
+  const name = shownKey(prefix);
   const state = states.get(name, () => signal(INITIAL));
   const { choice, shown, problem } = state.value;
   const run = runs.find(name)?.value;
@@ -236,6 +236,6 @@ async function momentOf(prefix: Uint8Array, { by, text }: Choice): Promise<{ rev
 
 function problemOf(error: unknown): string {
   if (!(error instanceof RollbackError)) return explain(error);
-  const key = error.key === undefined ? "" : ` (${keyText(error.key)})`;
+  const key = error.key === undefined ? "" : ` (${shownKey(error.key)})`;
   return `Cannot roll back: ${error.message}${key}. ${ADVICE[error.kind] ?? ""}`;
 }

@@ -1,6 +1,5 @@
 /** The writing of a rollback, and its result. */
 
-import { keyText } from "../../../base/text/key_text.ts";
 import {
   applyPlan,
   changedBesides,
@@ -13,6 +12,7 @@ import { go } from "../../route.ts";
 import { etcd } from "../../session.ts";
 import { count } from "../format.ts";
 import type { Preview } from "./preview.tsx";
+import { shownKey } from "../names.ts";
 import { Rows } from "../rows.tsx";
 
 export interface Run {
@@ -102,13 +102,13 @@ export function RunView({ run, onContinue, onUndo }: RunViewProps) {
             head={<span>Keys that differ from the preview</span>}
             rows={listed}
             chosen={-1}
-            onChoose={({ key }) => go("history", { key: keyText(key) })}
+            onChoose={({ key }) => go("history", { key: shownKey(key) })}
             draw={({ key, isOverwritten, isUncertain }) => (
               <>
                 <span class={isOverwritten || isUncertain ? "tag bad" : "tag warn"}>
                   {isOverwritten ? "Overwritten" : isUncertain ? "Not restored" : "Left alone"}
                 </span>
-                <span class="mono cut">{keyText(key)}</span>
+                <span class="mono cut">{shownKey(key)}</span>
               </>
             )}
           />

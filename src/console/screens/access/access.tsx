@@ -1,7 +1,8 @@
 import { Auth } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
-import { type Commands, gateway, keelson, typescript, word } from "../../parts/command.tsx";
+import { argument, type Commands, gateway, keelson, typescript } from "../../parts/command.tsx";
 import { Tag } from "../../parts/icons.tsx";
+import { withVisibleBlanks } from "../../parts/names.ts";
 import { Rows } from "../../parts/rows.tsx";
 import { Choice, Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
@@ -92,7 +93,7 @@ export function Access() {
                 chosen={shown.indexOf(isRoles ? role : user)}
                 nameOf={(name) => name}
                 onChoose={(name) => go("access", isRoles ? { role: name } : { user: name })}
-                draw={(name) => <span class="cut">{name}</span>}
+                draw={(name) => <span class="cut">{withVisibleBlanks(name)}</span>}
               />
             )}
         </section>
@@ -127,7 +128,7 @@ function askToDisable(): void {
 function commandsOf(user: string, role: string, isRoles: boolean): Commands {
   if (user !== "") {
     return {
-      keelson: `${keelson()} user get ${word(user)} --detail`,
+      keelson: `${keelson()} user get ${argument(user, "--detail")}`,
       curl: gateway("auth/user/get", { name: user }),
       typescript: typescript(
         `const { roles } = await etcd.call(Auth.userGet, { name: ${JSON.stringify(user)} });`,
@@ -137,7 +138,7 @@ function commandsOf(user: string, role: string, isRoles: boolean): Commands {
   }
   if (role !== "") {
     return {
-      keelson: `${keelson()} role get ${word(role)}`,
+      keelson: `${keelson()} role get ${argument(role)}`,
       curl: gateway("auth/role/get", { role }),
       typescript: typescript(
         `const { perm } = await etcd.call(Auth.roleGet, { role: ${JSON.stringify(role)} });`,

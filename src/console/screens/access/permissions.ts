@@ -3,7 +3,7 @@
 import { compareBytes, equalBytes, isFromKey } from "../../../base/bytes.ts";
 import type { Permission } from "../../../client/messages/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
-import { keyText } from "../../../base/text/key_text.ts";
+import { shownKey } from "../../parts/names.ts";
 
 /** The name of etcd's superuser role, and of the user that must have it (frozen). */
 export const ROOT = "root";
@@ -13,11 +13,11 @@ export const KINDS = ["Read", "Write", "Read and write"] as const;
 
 /** Describes a permission's key range, as in "all keys" or "keys that begin with app/". */
 export function rangeText({ key, range_end: end }: Permission): string {
-  if (end.length === 0) return `the key ${keyText(key)}`;
+  if (end.length === 0) return `the key ${shownKey(key)}`;
   const isFirst = key.length === 0 || isFromKey(key);
   if (isFirst && isFromKey(end)) return "all keys";
-  if (equalBytes(end, prefixEnd(key))) return `keys that begin with ${keyText(key)}`;
-  return `keys from ${isFirst ? "the first" : keyText(key)} ${isFromKey(end) ? "on" : `to before ${keyText(end)}`}`;
+  if (equalBytes(end, prefixEnd(key))) return `keys that begin with ${shownKey(key)}`;
+  return `keys from ${isFirst ? "the first" : shownKey(key)} ${isFromKey(end) ? "on" : `to before ${shownKey(end)}`}`;
 }
 
 export function covers({ key, range_end: end }: Permission, asked: Uint8Array): boolean {

@@ -6,6 +6,7 @@ import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { count, counted } from "../../parts/format.ts";
+import { withVisibleBlanks } from "../../parts/names.ts";
 import { Field, Problem } from "../../parts/screen.tsx";
 import { type Loaded, useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm, type Written } from "../../parts/write.tsx";
@@ -13,6 +14,7 @@ import { mayBeWritten, readSignal, relearnWho, writer } from "../../parts/writer
 import { go, href } from "../../route.ts";
 import { etcd, mustLogIn, who } from "../../session.ts";
 import { changePermission } from "./grants.ts";
+import { createNamed } from "./new_name.ts";
 import { KINDS, rangeText, ROOT } from "./permissions.ts";
 import { listUsers, readRole } from "./read.ts";
 
@@ -38,7 +40,7 @@ export function RoleView({ name, mayChange }: RoleViewProps) {
   return (
     <>
       <div class="title">
-        <h2 class="wrap">{name}</h2>
+        <h2 class="wrap">{withVisibleBlanks(name)}</h2>
       </div>
       <Problem text={problem} />
       {name === ROOT && <p>This role has all permissions.</p>}
@@ -108,7 +110,7 @@ function Users({ value: users, problem }: Loaded<readonly ListedUser[] | undefin
       <h3>{users.length > USERS_MAX && `The first ${count(USERS_MAX)} of `}{counted(users.length, "user")}</h3>
       <p class="tools">
         {users.slice(0, USERS_MAX).map(({ name }) => (
-          <a key={name} class="wrap" href={href("access", { user: name })}>{name}</a>
+          <a key={name} class="wrap" href={href("access", { user: name })}>{withVisibleBlanks(name)}</a>
         ))}
       </p>
     </section>
@@ -170,14 +172,14 @@ function Grant({ role }: { readonly role: string }) {
 export function NewRole() {
   const create = async (field: (name: string) => string) => {
     const name = field("name");
-    const of = `the role ${name}`;
+    const of = `the role ${withVisibleBlanks(name)}`;
     await writer.call(Auth.roleAdd, { name });
     go("access", { role: name });
     const run = () => writer.call(Auth.roleDelete, { role: name }).then(() => go("access", { view: "roles" }));
     return { text: `Created ${of}.`, undo: { of, run } };
   };
   return (
-    <WriteForm class="stack narrow" run={create}>
+    <WriteForm class="stack narrow" run={(field) => createNamed(field("name"), () => create(field))}>
       <h2>New role</h2>
       <Field label="Name" name="name" autocomplete="off" required ref={takeFocus} />
       <div class="tools">

@@ -3,6 +3,7 @@ import { Auth } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
+import { withVisibleBlanks } from "../../parts/names.ts";
 import { Field, PasswordOwner, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm } from "../../parts/write.tsx";
@@ -10,6 +11,7 @@ import { readSignal, writer } from "../../parts/writer.ts";
 import { go, href } from "../../route.ts";
 import { refreshWho, who } from "../../session.ts";
 import { changeRole } from "./grants.ts";
+import { createNamed } from "./new_name.ts";
 import { KINDS, rangeText, rolesThatAllow, ROOT, type User } from "./permissions.ts";
 import { listUsers, readUser } from "./read.ts";
 
@@ -60,7 +62,7 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
   return (
     <>
       <div class="title">
-        <h2 class="wrap">{name}</h2>
+        <h2 class="wrap">{withVisibleBlanks(name)}</h2>
       </div>
       <Problem text={problem} />
       {user !== undefined && (
@@ -80,7 +82,7 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
                         <p key={index} class="wrap">{KINDS[each.permType]} {rangeText(each)}</p>
                       ))}
                     <p class="quiet small">
-                      by the role <a href={href("access", { role: role.name })}>{role.name}</a>
+                      by the role <a href={href("access", { role: role.name })}>{withVisibleBlanks(role.name)}</a>
                     </p>
                   </div>
                   {mayChange && !(isProtected && role.name === ROOT) && (
@@ -99,7 +101,7 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
               <WriteForm key={user.roles.length} class="tools" run={grant}>
                 <select name="role" aria-label="Grant a role" required>
                   <option value="">Choose a role</option>
-                  {others.map((role) => <option key={role} value={role}>{role}</option>)}
+                  {others.map((role) => <option key={role} value={role}>{withVisibleBlanks(role)}</option>)}
                 </select>
                 <button type="submit">Grant</button>
               </WriteForm>
@@ -184,14 +186,14 @@ function PasswordForm({ name }: { readonly name: string }) {
 export function NewUser() {
   const create = async (field: (name: string) => string) => {
     const name = field("name");
-    const of = `the user ${name}`;
+    const of = `the user ${withVisibleBlanks(name)}`;
     await writer.call(Auth.userAdd, { name, password: field("password"), options: { no_password: false } });
     go("access", { user: name });
     const run = () => writer.call(Auth.userDelete, { name }).then(() => go("access"));
     return { text: `Created ${of}.`, undo: { of, run } };
   };
   return (
-    <WriteForm class="stack narrow" run={create}>
+    <WriteForm class="stack narrow" run={(field) => createNamed(field("name"), () => create(field))}>
       <h2>New user</h2>
       <Field label="Name" name="name" autocomplete="off" required ref={takeFocus} />
       <Field label="Password" name="password" type="password" autocomplete="new-password" required />

@@ -1,10 +1,11 @@
 import { useState } from "preact/hooks";
 import { Inspect, type Match } from "../../../client/messages/mod.ts";
-import { utf8, utf8Text } from "../../../base/bytes.ts";
+import { utf8Text } from "../../../base/bytes.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { isSecretKey } from "../../../client/inspect/mod.ts";
 import { readThroughOutages } from "../../parts/follow.ts";
 import { count, counted, size, time } from "../../parts/format.ts";
-import { keyText } from "../../../base/text/key_text.ts";
+import { shownKey } from "../../parts/names.ts";
 import { Rows } from "../../parts/rows.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
 import { useRunning } from "../../parts/use_loaded.ts";
@@ -38,7 +39,7 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
     if (signal.aborted) return;
     await readThroughOutages(signal, async () => {
       const found: Match[] = [];
-      const request = { text: utf8(text), in_values: isInValues, limit: BigInt(MATCHES_MAX) };
+      const request = { text: keyBytes(text), in_values: isInValues, limit: BigInt(MATCHES_MAX) };
       for await (const response of etcd.stream(Inspect.search, request, { signal })) {
         found.push(...response.matches);
         const share = `${count(response.searched_keys)} of ${count(response.total_keys)}`;
@@ -52,7 +53,7 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
     }, (problem) => setState({ ...NOTHING, status: "", problem, isDone: true }));
   }, [text, isInValues, writeCount.value]);
 
-  const names = matches.map((match) => keyText(match.key!.key));
+  const names = matches.map((match) => shownKey(match.key!.key));
   const values = isInValues ? "1" : "";
   return (
     <section class="list" aria-label="Found keys">
@@ -90,7 +91,7 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
             }
             rows={matches}
             chosen={names.indexOf(chosen)}
-            nameOf={({ key }) => keyText(key!.key)}
+            nameOf={({ key }) => shownKey(key!.key)}
             onChoose={(_, index) => go("keys", { find: text, values, key: names[index] })}
             draw={(match, index) => (
               <>

@@ -6,18 +6,20 @@ import { SKIP } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { savedAs, saveValue } from "../../parts/changes.ts";
 import { type Format, formatsOf, SHOWN_SIZE_MAX, shownAs } from "../../../client/inspect/mod.ts";
-import { type Draft, dropDraft, findDraft, keepDraft } from "../../drafts.ts";
+import { type Draft, dropDraft, findDraft, isTooLargeToStore, keepDraft } from "../../drafts.ts";
 import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_text.ts";
 import type { Editor, EditorOptions } from "../../parts/editor.ts";
 import { takeFocus } from "../../parts/focus.ts";
-import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { Choice, Field, Problem } from "../../parts/screen.tsx";
+import { keyBytes } from "../../../base/text/key_text.ts";
+import { shownKey } from "../../parts/names.ts";
+import { Choice, Problem } from "../../parts/screen.tsx";
 import { useLatest } from "../../parts/use_loaded.ts";
 import { useProblem, write, type Written } from "../../parts/write.tsx";
 import { readSignal, writeSignal } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
 import { transferDeadlineMs, within } from "../../deadline.ts";
 import { etcd, explain } from "../../session.ts";
+import { NameField } from "./name_field.tsx";
 
 /** The draft with which editing a key begins. Undefined if its value is not text, or too large. */
 export function newDraft({ key, value, mod_revision, lease }: KeyValue): Draft | undefined {
@@ -25,7 +27,7 @@ export function newDraft({ key, value, mod_revision, lease }: KeyValue): Draft |
   if (format === "Hex" || format === "Kubernetes") return undefined;
   const text = shownAs(value, "Text");
   const base = { text, revision: String(mod_revision), hasLease: lease !== 0n };
-  return { name: keyText(key), text: textToEdit(text), format, base };
+  return { name: shownKey(key), text: textToEdit(text), format, base };
 }
 
 /** Calls `save`, after a confirmation if `problem` reports a syntax error. */
@@ -107,6 +109,13 @@ function EditorBox({ text, format, theirs, takesFocus, onChange, onOpen, onSave 
   );
 }
 
+/** `name` is the key whose draft is meant, or undefined for a new key. */
+function SizeWarning({ name }: { readonly name?: string }) {
+  return isTooLargeToStore(name)
+    ? <p role="status">The browser cannot store this draft, so a reload would lose it.</p>
+    : null;
+}
+
 export interface KeyEditorProps {
   /** The draft of an existing key. */
   readonly draft: Draft;
@@ -168,6 +177,7 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
         onOpen={(opened) => editor.current = opened}
         onSave={save}
       />
+      <SizeWarning name={name} />
       <div class="tools">
         <button type="button" class="primary" onClick={save}>Save</button>
         <button type="button" onClick={() => confirmDiscard(findDraft(name), onClose)}>Cancel</button>
@@ -214,11 +224,13 @@ export function NewKey({ folder }: { readonly folder: string }) {
   // A layout effect saves the draft at once. `useEffect` waits for the next frame, and never runs if the user leaves
   // before that.
   useLayoutEffect(() => keep(editor.current?.text() ?? text), [name, format, ttl]);
+  useLayoutEffect(() => setProblem(""), [name, ttl]);
   const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), store, setProblem);
   const store = async () => {
     const saved = editor.current?.text() ?? text;
-    // An untouched form is refused, since a second Enter on "New key" would submit it.
-    if (name === "" || (name === folder && saved === "")) return setProblem("Enter a name for the key.");
+    // An untouched form is refused, since a second Enter on "New key" would submit it. So is a folder alone.
+    const isUnnamed = name === "" || (name === folder && (saved === "" || folder.endsWith("/")));
+    if (isUnnamed) return setProblem("Enter a name for the key.");
     const key = keyBytes(name);
     const seconds = ttlOf(ttl.trim());
     if (seconds === undefined) {
@@ -230,10 +242,14 @@ export function NewKey({ folder }: { readonly folder: string }) {
     dropDraft(latest);
     // The user may have typed more while the request was under way.
     if (latest && latest.text !== saved) {
-      keepDraft({ ...latest, name, base: { text: saved, revision: String(revision), hasLease: seconds > 0 } });
+      keepDraft({
+        ...latest,
+        name: shownKey(key),
+        base: { text: saved, revision: String(revision), hasLease: seconds > 0 },
+      });
     }
-    go("keys", { key: name });
-    return savedAs(key, revision, `Created ${name}.`);
+    go("keys", { key: shownKey(key) });
+    return savedAs(key, revision, `Created ${shownKey(key)}.`);
   };
   return (
     <form
@@ -244,14 +260,11 @@ export function NewKey({ folder }: { readonly folder: string }) {
       }}
     >
       <h2>New key</h2>
-      <Field
+      <NameField
         label="Name"
-        class="mono"
         value={name}
         onInput={(event) => setName(event.currentTarget.value)}
         placeholder="app/config/theme"
-        autocomplete="off"
-        spellcheck={false}
         ref={takeFocus}
       />
       <label class="field">
@@ -284,6 +297,7 @@ export function NewKey({ folder }: { readonly folder: string }) {
         onSave={save}
       />
       <Problem text={problem} />
+      <SizeWarning />
       <div class="tools">
         <button type="submit" class="primary">Save</button>
         <button type="button" onClick={() => confirmDiscard(findDraft(), () => go("keys", { folder }))}>Cancel</button>

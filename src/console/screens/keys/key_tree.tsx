@@ -9,6 +9,7 @@ import { countBelow, deleteBelow, restoreBelow } from "../../parts/changes.ts";
 import { count, counted, size } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
 import { keyBytes } from "../../../base/text/key_text.ts";
+import { shownKey } from "../../parts/names.ts";
 import { notify } from "../../parts/notice.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
@@ -56,7 +57,7 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
 
   const jump = async (event: SubmitEvent) => {
     event.preventDefault();
-    const to = String(new FormData(event.currentTarget as HTMLFormElement).get("to"));
+    const to = shownKey(keyBytes(String(new FormData(event.currentTarget as HTMLFormElement).get("to"))));
     const node = await tree.reveal(to);
     // A folder can be chosen even if it has no keys, so that its deletion can be rolled back.
     if (to.endsWith("/")) go("keys", { folder: to, revision });

@@ -1,6 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { singleSpan } from "../../../base/key_spans.ts";
 import { type Change, Inspect, type KeyValue } from "../../../client/messages/mod.ts";
+import { overview } from "../../cluster.ts";
 import { ask } from "../../parts/ask.tsx";
 import { restoreKeys, savedAs, saveOrFail, transfer } from "../../parts/changes.ts";
 import { CopyButton } from "../../parts/command.tsx";
@@ -8,8 +9,9 @@ import { SHOWN_SIZE_MAX } from "../../../client/inspect/mod.ts";
 import { findDraft } from "../../drafts.ts";
 import { ago, count, id, size, time } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
-import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { Empty, Fact, Field, Problem } from "../../parts/screen.tsx";
+import { keyBytes } from "../../../base/text/key_text.ts";
+import { shownKey } from "../../parts/names.ts";
+import { Empty, Fact, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useChangesOf } from "../../parts/use_changes.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
@@ -17,11 +19,14 @@ import { Value } from "../../parts/value.tsx";
 import { go, href, route } from "../../route.ts";
 import { etcd, mayChange, permitted } from "../../session.ts";
 import { KeyEditor, newDraft } from "./key_editor.tsx";
+import { NameField } from "./name_field.tsx";
 
 interface Found {
   /** The key's last change, without the value if that is large. Undefined if the key has no history. */
   readonly change: Change | undefined;
   readonly largeSize: number;
+  /** Whether the history has an earlier change. A compaction may have left only a key's deletion. */
+  readonly hasEarlier?: boolean;
 }
 
 async function read(key: Uint8Array, revision: bigint, isLargeWanted: boolean, signal: AbortSignal): Promise<Found> {
@@ -31,12 +36,12 @@ async function read(key: Uint8Array, revision: bigint, isLargeWanted: boolean, s
     return { change: { kv: first.key, is_delete: false, time_ms: 0n }, largeSize };
   }
   const before_revision = revision === 0n ? 0n : revision + 1n;
-  const { changes } = await etcd.call(Inspect.history, { key, before_revision, limit: 1n }, { signal });
-  return { change: changes[0], largeSize: 0 };
+  const { changes, more } = await etcd.call(Inspect.history, { key, before_revision, limit: 1n }, { signal });
+  return { change: changes[0], largeSize: 0, hasEarlier: more };
 }
 
 export interface KeyViewProps {
-  /** The key, as `keyText` formats it. */
+  /** The key, as `shownKey` formats it. */
   readonly name: string;
   readonly revision: string;
 }
@@ -53,6 +58,7 @@ export function KeyView({ name, revision }: KeyViewProps) {
   // Wait for the current load before reloading. Otherwise a key that changes faster than it loads would never update.
   const [isStale, setStale] = useState(false);
   useChangesOf(key, revision === "", () => setStale(true));
+  useEffect(() => void (found?.change?.is_delete && setStale(true)), [overview.value?.compact_revision]);
   useEffect(() => {
     if (!isStale || isLoading) return;
     setStale(false);
@@ -88,7 +94,7 @@ export function KeyView({ name, revision }: KeyViewProps) {
         : found === undefined
         ? isLoading && <p class="quiet">Loading</p>
         : !isThere
-        ? <Gone name={name} change={found.change} revision={revision} />
+        ? <Gone name={name} found={found} revision={revision} />
         : (
           <>
             <Facts kv={kv} change={found.change!} valueSize={found.largeSize || kv.value.length} />
@@ -123,7 +129,7 @@ function Replace({ kv }: { readonly kv: KeyValue }) {
     if (file === undefined) return;
     ask({
       title: "Replace the value?",
-      text: `${keyText(kv.key)} will hold the ${size(file.size)} of ${file.name}.`,
+      text: `${shownKey(kv.key)} will hold the ${size(file.size)} of ${file.name}.`,
       action: "Replace the value",
       run: async () =>
         savedAs(kv.key, await saveOrFail(kv.key, new Uint8Array(await file.arrayBuffer()), kv.mod_revision)),
@@ -173,9 +179,9 @@ function Facts(
   );
 }
 
-function Gone({ name, change, revision }: {
+function Gone({ name, found: { change, hasEarlier }, revision }: {
   readonly name: string;
-  readonly change: Change | undefined;
+  readonly found: Found;
   readonly revision: string;
 }) {
   return (
@@ -183,9 +189,14 @@ function Gone({ name, change, revision }: {
       {change?.kv !== undefined && (
         <p>
           <Icon name="history" /> It was deleted at revision {count(change.kv.mod_revision)}
-          {change.time_ms > 0n && `, ${ago(change.time_ms)}`}. Its <a href={href("history", { key: name })}>history</a>
-          {" "}
-          still has the last value, which you can restore.
+          {change.time_ms > 0n && `, ${ago(change.time_ms)}`}. {hasEarlier
+            ? (
+              <>
+                Its <a href={href("history", { key: name })}>history</a>{" "}
+                still has the last value, which you can restore.
+              </>
+            )
+            : "Its last value has been compacted."}
         </p>
       )}
     </Empty>
@@ -212,15 +223,7 @@ function askToTransfer(name: string, { key, mod_revision, lease }: KeyValue, act
     action,
     fields: (
       <>
-        <Field
-          label="New name"
-          class="mono"
-          name="to"
-          defaultValue={name}
-          required
-          autocomplete="off"
-          spellcheck={false}
-        />
+        <NameField label="New name" name="to" defaultValue={name} required />
         {lease !== 0n && (
           <label class="check">
             <input type="checkbox" name="lease" defaultChecked={isMove} /> Keep the lease; otherwise it never expires
@@ -230,7 +233,7 @@ function askToTransfer(name: string, { key, mod_revision, lease }: KeyValue, act
     ),
     run: async (field) => {
       const to = keyBytes(field("to"));
-      const other = keyText(to);
+      const other = shownKey(to);
       if (other === name) throw new Error("Enter another name.");
       const revision = await transfer(key, mod_revision, to, { isMove, lease: field("lease") ? lease : 0n });
       go("keys", { key: other });

@@ -2,17 +2,19 @@ import { clip, prefixSpan } from "../../../base/key_spans.ts";
 import { Inspect } from "../../../client/messages/mod.ts";
 import { overview } from "../../cluster.ts";
 import {
+  argument,
   base64,
   type Commands,
   curlCall,
   gateway,
   keelson,
+  keyLiteral,
   plainHttp,
   typescript,
-  word,
 } from "../../parts/command.tsx";
-import { keyBytes, keyText } from "../../../base/text/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { lazy } from "../../parts/lazy.tsx";
+import { shownKey } from "../../parts/names.ts";
 import { Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
@@ -29,9 +31,9 @@ import { searchCommand } from "./search_command.ts";
 const Rollback = lazy(async () => (await import("../../parts/rollback/mod.tsx")).Rollback);
 
 export function Keys() {
-  const { get, getRevision } = route.value;
-  const key = get("key");
-  const folder = get("folder");
+  const { get, getKey, getRevision } = route.value;
+  const key = getKey("key");
+  const folder = getKey("folder");
   const find = get("find");
   const revision = getRevision("revision") ?? "";
   const isNew = get("new") !== "";
@@ -44,7 +46,7 @@ export function Keys() {
   );
   // A new key begins in the chosen folder if the user may write there, and otherwise where the user may.
   const [writable] = [...clip(permitted("write"), prefixSpan(keyBytes(parent))), ...permitted("write")];
-  const create = () => go("keys", { new: "1", folder: keyText(writable.start).replace(/^\\x00$/, "") });
+  const create = () => go("keys", { new: "1", folder: shownKey(writable.start).replace(/^\\x00$/, "") });
   useShortcuts(writable ? [{ keys: "n", text: "New key", run: create }] : []);
   return (
     <>
@@ -100,11 +102,11 @@ function commandsOf(key: string, folder: string, find: string, revision: string,
   if (key !== "") {
     const bytes = base64(keyBytes(key));
     return {
-      keelson: `${keelson()} get ${word(key)}${at}`,
+      keelson: `${keelson()} get ${argument(key, at.trim())}`,
       curl: plainHttp("key", keyBytes(key), past) ??
         gateway("kv/range", { key: bytes, ...revision === "" ? {} : { revision } }),
       typescript: typescript(
-        `const entry = await etcd.get(${JSON.stringify(key)}${revision === "" ? "" : `, { revision: ${revision} }`});`,
+        `const entry = await etcd.get(${keyLiteral(key)}${revision === "" ? "" : `, { revision: ${revision} }`});`,
       ),
     };
   }
@@ -112,13 +114,13 @@ function commandsOf(key: string, folder: string, find: string, revision: string,
     const command = searchCommand(find, roles);
     return {
       ...command === undefined ? {} : { keelson: command },
-      curl: curlCall(Inspect.search, { text: base64(find) }, true),
+      curl: curlCall(Inspect.search, { text: base64(keyBytes(find)) }, true),
     };
   }
   return {
-    keelson: `${keelson()} get ${word(folder) || '""'} --prefix --keys-only${at}`,
+    keelson: `${keelson()} get ${argument(folder, `--prefix --keys-only${at}`)}`,
     curl: plainHttp("prefix", keyBytes(folder), "children", past) ??
       curlCall(Inspect.listFolder, { prefix: base64(keyBytes(folder)), ...revision === "" ? {} : { revision } }),
-    typescript: typescript(`const entries = await etcd.list(${JSON.stringify(folder)});`),
+    typescript: typescript(`const entries = await etcd.list(${keyLiteral(folder)});`),
   };
 }

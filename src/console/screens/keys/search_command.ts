@@ -1,10 +1,10 @@
 /** A search as a command. Unlike the console's search, `get` is denied unless the user may read its whole range. */
 
 import { equalBytes, isFromKey } from "../../../base/bytes.ts";
-import { keyText } from "../../../base/text/key_text.ts";
 import type { Permission } from "../../../client/messages/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
 import { keelson, word } from "../../parts/command.tsx";
+import { shownKey } from "../../parts/names.ts";
 import { who } from "../../session.ts";
 import { KINDS, type Role } from "../access/permissions.ts";
 
@@ -25,8 +25,8 @@ export function searchCommand(text: string, roles: readonly Role[]): string | un
 }
 
 function argumentsOf({ key, range_end: end }: Permission): string {
-  const first = `-- ${word(isFromKey(key) ? "" : keyText(key))}`;
+  const first = `-- ${word(isFromKey(key) ? "" : shownKey(key))}`;
   if (end.length === 0) return first;
   if (isFromKey(end)) return `--from-key ${first}`;
-  return equalBytes(end, prefixEnd(key)) ? `--prefix ${first}` : `${first} ${word(keyText(end))}`;
+  return equalBytes(end, prefixEnd(key)) ? `--prefix ${first}` : `${first} ${word(shownKey(end))}`;
 }

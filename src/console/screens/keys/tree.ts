@@ -3,13 +3,14 @@
 import { signal } from "@preact/signals";
 import { Inspect } from "../../../client/messages/mod.ts";
 import { compareBytes, concatBytes } from "../../../base/bytes.ts";
-import { keyBytes, keyText } from "../../../base/text/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { etcd, explain, isOutage } from "../../session.ts";
+import { shownKey } from "../../parts/names.ts";
 
 const PAGE_LENGTH = 1000;
 
 export interface Node {
-  /** The full path, as `keyText` formats it. A folder's path ends with a slash. */
+  /** The full path, as `shownKey` formats it. A folder's path ends with a slash. */
   readonly text: string;
   readonly name: string;
   readonly depth: number;
@@ -170,7 +171,7 @@ export class Tree {
     if (path === "") this.keyCount.value = page.key_count;
     const depth = path.split("/").length - 1;
     const added = page.items.map(({ name: bytes, key_count: keyCount, value_size: valueSize }, index): Node => {
-      const name = keyText(bytes);
+      const name = shownKey(bytes);
       return { text: path + name, name, depth, place: nodes.length + index + 1, keyCount, valueSize };
     });
     return { from, nodes: [...nodes, ...added], hasMore: page.more, revision: revision || page.revision, problem: "" };

@@ -1,12 +1,14 @@
-/** Creates a namespace, or changes the limits of a namespace or of one child. */
+/** Creates or deletes a namespace, or changes the limits of a namespace or of one child. */
 
-import { keyBytes, keyText } from "../../../base/text/key_text.ts";
+import { keyBytes, shellWord } from "../../../base/text/key_text.ts";
 import { type LimitRow, NAMESPACE_LIMITS, quotaWarning } from "../../../base/namespace_limits.ts";
 import { parseSize } from "../../../base/text/size.ts";
 import { KV, type NamespaceLimits, type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
+import { keelson } from "../../parts/command.tsx";
 import { exactSize } from "../../parts/format.ts";
+import { shownKey } from "../../parts/names.ts";
 import { Field } from "../../parts/screen.tsx";
 import type { Written } from "../../parts/write.tsx";
 import { readSignal, writer } from "../../parts/writer.ts";
@@ -38,7 +40,7 @@ type ReadField = (name: string) => string;
 /** Opens the form. Without `edited`, it creates a namespace. */
 function openForm(edited: Edited | undefined): void {
   ask({
-    title: edited === undefined ? "New namespace" : `Limits of ${keyText(edited.child ?? edited.name)}`,
+    title: edited === undefined ? "New namespace" : `Limits of ${shownKey(edited.child ?? edited.name)}`,
     action: edited === undefined ? "Create" : "Save",
     run: (field) => edited === undefined ? create(field) : update(field, edited),
     fields: (
@@ -119,18 +121,18 @@ async function create(field: ReadField): Promise<Written> {
   const prefix = keyBytes(field("prefix"));
   const each = field("each") !== "";
   const limits = changedLimits(field, undefined);
-  const of = `namespace ${keyText(name)}`;
+  const of = `namespace ${shownKey(name)}`;
   const caution = await new PrefixCheck(prefix)
     .namespaceCaution((range) => etcd.call(KV.range, range, { signal: readSignal() }), each);
   const response = await writer.call(Namespaces.create, { name, prefix, each, limits });
-  go("namespaces", { name: keyText(name) });
+  go("namespaces", { name: shownKey(name) });
   const run = () => writer.call(Namespaces.delete, { name }).then(() => go("namespaces"));
   return { text: `Created ${of}. ${caution}${warningsText(response)}`, undo: { of, run } };
 }
 
 async function update(field: ReadField, { name, child, limits: before, hasOwnLimits }: Edited): Promise<Written> {
   const limits = changedLimits(field, before);
-  const of = `the limits of ${keyText(child ?? name)}`;
+  const of = `the limits of ${shownKey(child ?? name)}`;
   const send = (limits: Partial<NamespaceLimits>, reset: boolean) =>
     child === undefined
       ? writer.call(Namespaces.update, { name, ...limits })
@@ -146,11 +148,34 @@ function warningsText({ warnings, namespace }: NamespaceResponse): string {
   return [quotaWarning(namespace!), ...warnings].flatMap((text) => text ? [`Warning: ${text}`] : []).join(" ");
 }
 
-/** The button that opens the form, unless the console is read-only. */
+function askToDelete(name: Uint8Array): void {
+  const shown = shownKey(name);
+  ask({
+    title: `Delete the namespace ${shown}?`,
+    text: "Its limits end, and this cannot be undone. Its keys, users and roles are kept. To delete its keys too, " +
+      `run this instead: ${keelson()} namespace delete ${shellWord(shown)} --delete-keys`,
+    action: "Delete the namespace",
+    run: async () => {
+      await writer.call(Namespaces.delete, { name });
+      go("namespaces");
+      return { text: `Deleted the namespace ${shown}. Its keys were kept.` };
+    },
+  });
+}
+
+/** The buttons that open the form and delete a namespace, unless the console is read-only. */
 export function FormButton({ edited }: { readonly edited?: Edited }) {
   return !mayWrite.value ? null : (
     <div class="tools">
       <button type="button" onClick={() => openForm(edited)}>{edited ? "Edit limits" : "New namespace"}</button>
+      {edited !== undefined && edited.child === undefined && (
+        <button
+          type="button"
+          onClick={() => askToDelete(edited.name)}
+        >
+          Delete namespace
+        </button>
+      )}
     </div>
   );
 }

@@ -1,16 +1,17 @@
 import { type Signal, signal } from "@preact/signals";
-import { keyBytes, keyText } from "../../../base/text/key_text.ts";
+import { keyBytes, shellWord } from "../../../base/text/key_text.ts";
 import { type IgnoredNamespace, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
 import { Kept } from "../../kept.ts";
 import { keelson } from "../../parts/command.tsx";
 import { count, counted } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
+import { shownKey } from "../../parts/names.ts";
 import { Empty, Problem, Table } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
 import { FormButton } from "./namespace_form.tsx";
-import { FullTag, REFRESH_MS, Tenants, UsageCells, UsageHeads } from "./usage.tsx";
+import { FullChildrenTag, FullTag, REFRESH_MS, Tenants, UsageCells, UsageHeads } from "./usage.tsx";
 
 /** The table shows at most this many namespaces. The user finds the others with the filter. */
 const ROWS_MAX = 200;
@@ -59,11 +60,11 @@ function Ignored({ ignored }: { readonly ignored: readonly IgnoredNamespace[] })
   return (
     <ul class="findings">
       {ignored.map(({ name, reason }) => (
-        <li key={keyText(name)}>
+        <li key={shownKey(name)}>
           <Icon name="warn" />
-          <strong class="wrap">The definition of {keyText(name)} is ignored</strong>
+          <strong class="wrap">The definition of {shownKey(name)} is ignored</strong>
           <p class="wrap">
-            Reason: {reason}. Remove it with <code>keelson namespace delete</code>.
+            Reason: {reason}. Remove it with <code>{keelson()} namespace delete {shellWord(shownKey(name))}</code>.
           </p>
         </li>
       ))}
@@ -74,7 +75,7 @@ function Ignored({ ignored }: { readonly ignored: readonly IgnoredNamespace[] })
 function FilteredTable({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
   const filter = filters.get("", () => signal(""));
   const found = namespaces.filter(({ name, prefix }) =>
-    [name, prefix].some((one) => keyText(one).includes(filter.value))
+    [name, prefix].some((one) => shownKey(one).includes(filter.value))
   );
   const shown = found.slice(0, ROWS_MAX);
   const total = counted(namespaces.length, "namespace");
@@ -93,7 +94,7 @@ function FilteredTable({ namespaces }: { readonly namespaces: readonly Namespace
         </span>
       </div>
       <Table label="Namespaces" titles={["Name", "Prefix"]} heads={<UsageHeads />}>
-        {shown.map((namespace) => <Row key={keyText(namespace.name)} namespace={namespace} />)}
+        {shown.map((namespace) => <Row key={shownKey(namespace.name)} namespace={namespace} />)}
       </Table>
     </section>
   );
@@ -101,15 +102,16 @@ function FilteredTable({ namespaces }: { readonly namespaces: readonly Namespace
 
 function Row({ namespace }: { readonly namespace: Namespace }) {
   const { limits, usage, each } = namespace;
-  const name = keyText(namespace.name);
+  const name = shownKey(namespace.name);
   return (
     <tr>
       <td class="wrap">
         <a href={href("namespaces", { name })}>{name}</a> <FullTag usage={usage} limits={limits} isSum={each} />
+        <FullChildrenTag namespace={namespace} />
         {namespace.is_counting && <span class="tag">Counting</span>}
       </td>
       <td class="wrap">
-        <span class="mono">{keyText(namespace.prefix)}</span>{" "}
+        <span class="mono">{shownKey(namespace.prefix)}</span>{" "}
         {each && <span class="tag">{counted(namespace.child_count, "child", "children")}</span>}
       </td>
       <UsageCells usage={usage} limits={limits} isSum={each} />

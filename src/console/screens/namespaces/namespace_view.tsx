@@ -1,17 +1,18 @@
-import { keyBytes, keyText } from "../../../base/text/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import { counted } from "../../parts/format.ts";
 import { Rollback } from "../../parts/rollback/mod.tsx";
+import { shownKey } from "../../parts/names.ts";
 import { Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
 import { FormButton } from "./namespace_form.tsx";
-import { FullTag, REFRESH_MS, Tenants, UsageMetrics } from "./usage.tsx";
+import { FullChildrenTag, FullTag, REFRESH_MS, Tenants, UsageMetrics } from "./usage.tsx";
 
 const CHILDREN_PER_PAGE = 100;
 
-/** The URL parameters that select what this view shows. Prefixes are escaped as by `keyText`. */
+/** The URL parameters that select what this view shows. Prefixes are escaped as by `shownKey`. */
 interface Place {
   readonly name: string;
   /** The prefix of the child that is open; empty for the namespace itself. */
@@ -55,8 +56,8 @@ interface DetailsProps {
 function Details({ place, response }: DetailsProps) {
   const namespace = response.namespace!;
   const isSum = namespace.each && place.child === "";
-  const prefix = place.child || keyText(namespace.prefix);
-  const shown = place.child === "" ? namespace : response.children.find((one) => keyText(one.prefix) === prefix);
+  const prefix = place.child || shownKey(namespace.prefix);
+  const shown = place.child === "" ? namespace : response.children.find((one) => shownKey(one.prefix) === prefix);
   if (shown === undefined) return <Problem text={`This page of the namespace has no child ${prefix}.`} />;
   const usage = { usage: shown.usage, limits: shown.limits, isSum };
   const edited = {
@@ -69,6 +70,7 @@ function Details({ place, response }: DetailsProps) {
     <>
       <p class="wrap">
         Keys that begin with <a class="mono" href={href("space", { prefix })}>{prefix}</a> <FullTag {...usage} />
+        {isSum && <FullChildrenTag namespace={namespace} />}
         {namespace.is_counting && <span class="tag">Counting</span>}
       </p>
       <UsageMetrics {...usage} />

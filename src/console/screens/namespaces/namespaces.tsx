@@ -1,6 +1,6 @@
-import { keyBytes } from "../../../base/text/key_text.ts";
+import { keyBytes, shellWord } from "../../../base/text/key_text.ts";
 import { Namespaces as Service } from "../../../client/messages/mod.ts";
-import { base64, type Commands, curlCall, keelson, word } from "../../parts/command.tsx";
+import { base64, type Commands, curlCall, keelson } from "../../parts/command.tsx";
 import { Head } from "../../parts/screen.tsx";
 import { route } from "../../route.ts";
 import { who } from "../../session.ts";
@@ -29,7 +29,7 @@ export function Namespaces() {
 function commandsOf(name: string): Commands {
   if (!who.value!.is_admin) return { keelson: `${keelson()} namespace usage`, curl: curlCall(Service.usage, {}) };
   // `keelson namespace get` decodes backslash escapes itself, so the shell must pass them on unchanged.
-  const argument = name.includes("\\") ? `'${name.replaceAll("'", "'\\''")}'` : word(name);
+  const argument = shellWord(name);
   return {
     keelson: name === "" ? `${keelson()} namespace list` : `${keelson()} namespace get ${argument}`,
     curl: name === "" ? curlCall(Service.list, {}) : curlCall(Service.get, { name: base64(keyBytes(name)) }),

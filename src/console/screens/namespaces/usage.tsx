@@ -1,10 +1,10 @@
 /** Usage beside its limit, in tables and as headline numbers. */
 
 import { NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
-import { keyText } from "../../../base/text/key_text.ts";
-import type { NamespaceChild, NamespaceLimits, NamespaceUsage } from "../../../client/messages/mod.ts";
-import { count, size } from "../../parts/format.ts";
+import type { Namespace, NamespaceChild, NamespaceLimits, NamespaceUsage } from "../../../client/messages/mod.ts";
+import { count, counted, size } from "../../parts/format.ts";
 import { Tag } from "../../parts/icons.tsx";
+import { shownKey } from "../../parts/names.ts";
 import { Fact, Meter, Table } from "../../parts/screen.tsx";
 import { href } from "../../route.ts";
 
@@ -59,6 +59,11 @@ export function FullTag(props: UsageProps) {
   return <Tag kind="bad" text={share === 1 ? "Full" : "Over quota"} />;
 }
 
+/** Marks a namespace with full children, which the sum of their usage does not show. */
+export function FullChildrenTag({ namespace: { full_child_count: fullCount } }: { readonly namespace: Namespace }) {
+  return fullCount === 0n ? null : <Tag kind="bad" text={counted(fullCount, "full child", "full children")} />;
+}
+
 export function UsageHeads() {
   return <>{MEASURED_LIMITS.map(({ title }) => <th key={title}>{title}</th>)}</>;
 }
@@ -90,12 +95,12 @@ export function Tenants({ tenants, hasMore, place: { name, after }, linkOf }: Te
       {tenants.length > 0 && (
         <Table label="Tenants" titles={["Prefix"]} heads={<UsageHeads />}>
           {tenants.map(({ prefix, usage, limits, is_parent: isParent }) => (
-            <tr key={keyText(prefix)}>
+            <tr key={shownKey(prefix)}>
               <td class="wrap">
                 {/* No link for the keys outside any child: a rollback of their prefix would include every child. */}
                 {isParent
-                  ? `All other keys of ${keyText(prefix)}`
-                  : <a class="mono" href={linkOf(keyText(prefix))}>{keyText(prefix)}</a>}{" "}
+                  ? `All other keys of ${shownKey(prefix)}`
+                  : <a class="mono" href={linkOf(shownKey(prefix))}>{shownKey(prefix)}</a>}{" "}
                 <FullTag usage={usage} limits={limits} isSum={false} />
               </td>
               <UsageCells usage={usage} limits={limits} isSum={false} />
@@ -105,7 +110,7 @@ export function Tenants({ tenants, hasMore, place: { name, after }, linkOf }: Te
       )}
       <div class="tools">
         {after !== "" && <a href={href("namespaces", { name })}>First page</a>}
-        {hasMore && <a href={href("namespaces", { name, after: keyText(tenants.at(-1)!.prefix) })}>Next page</a>}
+        {hasMore && <a href={href("namespaces", { name, after: shownKey(tenants.at(-1)!.prefix) })}>Next page</a>}
       </div>
     </>
   );
