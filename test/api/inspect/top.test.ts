@@ -3,21 +3,21 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { topOf } from "../../../src/api/inspect/top.ts";
 import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { Inspect, LoadKind, TopResponseSchema } from "../../../src/gen/keelson/v1/inspect_pb.ts";
+import { Inspect, type Load, LoadKind, TopResponseSchema } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { noFigures, subjectOfKeys } from "../../../src/member/mod.ts";
 import { LoadWindow } from "../../../src/member/stats/load_meter.ts";
-import { startStream, startUnary } from "../../../src/transport/rpc/call/local.ts";
-import { SimulatedCluster } from "../../harness/cluster.ts";
+import { startStream, startUnary, type StreamMethod, type UnaryMethod } from "../../../src/transport/rpc/call/local.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { TestMember, TestStream } from "../../harness/member.ts";
 import { servicesOf } from "../../harness/services.ts";
 import { enableAccess, logIn } from "../../harness/users.ts";
 
 const { top } = Inspect.method;
 
-const nameOf = ({ kind, name }) => `${latin1(name)}${kind === LoadKind.PREFIX ? "*" : ""}`;
+const nameOf = ({ kind, name }: Load) => `${latin1(name)}${kind === LoadKind.PREFIX ? "*" : ""}`;
 
 /** The rows of one second in which `count` puts were made, each by the client and on the key that `callOf` gives. */
-function rowsOf(count, callOf) {
+function rowsOf(count: number, callOf: (i: number) => [string, string]) {
   const window = new LoadWindow();
   let sampledCount = 0;
   for (let i = 0; i < count; i++) {
@@ -31,7 +31,7 @@ function rowsOf(count, callOf) {
 }
 
 test("a hot key gets a row, and other load gets the prefix in which it is concentrated", () => {
-  const keyOf = (i) =>
+  const keyOf = (i: number) =>
     i % 10 < 2
       ? "/registry/leases/kube-system/scheduler"
       : i % 10 < 7
@@ -54,7 +54,7 @@ test("of a million clients and keys a few thousand are kept, and the busy ones a
   );
   expect([isEstimate, nameOf(clients[0]), keys.map(nameOf)]).toEqual([true, "busy", ["cold/*", "hot"]]);
   expect(sampledCount).toBeLessThan(6000);
-  expect(total.writes).toBeWithin(0.95e6, 1.05e6);
+  expect(total!.writes).toBeWithin(0.95e6, 1.05e6);
   expect(clients[0].writes).toBeWithin(200_000, 300_000);
 });
 
@@ -66,27 +66,28 @@ test.each([
   ["a", "\0", "p"],
   ["k".repeat(300), "", `p${"k".repeat(256)}`],
 ])("the range from %j to %j counts for %j", (key, rangeEnd, subject) => {
-  expect(subjectOfKeys(utf8(key), utf8(rangeEnd))).toBe(subject);
+  expect<string>(subjectOfKeys(utf8(key), utf8(rangeEnd))).toBe(subject);
 });
 
 test("any member reports the load of all, and names a member that it has not heard", async () => {
   const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader();
   const [witness, other] = cluster.others(leader);
-  const methodOf = ({ running }, name) => servicesOf(running, cluster.clock).find(({ path }) => path.endsWith(name));
-  const call = startStream(methodOf(witness, "/Top"), toBinary(top.input, create(top.input)));
+  const methodOf = ({ running }: ClusterMember, name: string) =>
+    servicesOf(running, cluster.clock).find(({ path }) => path.endsWith(name));
+  const call = startStream(methodOf(witness, "/Top") as StreamMethod, toBinary(top.input, create(top.input)));
   const stream = new TestStream(cluster.clock, call, top.input, top.output);
   const first = stream.receive();
-  await cluster.wait(new Promise((resolve) => cluster.clock.after(100, resolve)));
+  await cluster.wait(new Promise<void>((resolve) => cluster.clock.after(100, resolve)));
   const request = toBinary(KV.method.put.input, create(KV.method.put.input, { key: utf8("hot") }));
-  for (const member of [leader, other, other, witness]) startUnary(methodOf(member, "/Put"), request);
-  const response = await cluster.wait(first);
+  for (const member of [leader, other, other, witness]) startUnary(methodOf(member, "/Put") as UnaryMethod, request);
+  const response = (await cluster.wait(first))!;
   expect(response).toMatchObject({ memberCount: 3, unheardMembers: [], isEstimate: false });
   expect(response.keys.map((row) => [nameOf(row), row.writes])).toEqual([["hot", 2]]);
 
   await cluster.stop(other);
   await cluster.wait(stream.receive());
-  expect((await cluster.wait(stream.receive())).unheardMembers).toEqual([other.name]);
+  expect((await cluster.wait(stream.receive()))!.unheardMembers).toEqual([other.name]);
 });
 
 test("only an administrator sees the load, in which a client is its user and a denied call is a refusal", async () => {
@@ -97,6 +98,6 @@ test("only an administrator sees the load, in which a client is its user and a d
   const measured = member.stream(top, {}, root);
   await expect(member.call(KV.method.put, { key: utf8("secret") }, alice)).rejects.toThrow("permission denied");
   await member.clock.advance(2000);
-  const row = (await measured.next()).clients.find(({ name }) => latin1(name) === "alice");
+  const row = (await measured.next())!.clients.find(({ name }) => latin1(name) === "alice");
   expect(row).toMatchObject({ kind: LoadKind.USER, writes: 0.5, refusals: 0.5 });
 });

@@ -119,7 +119,7 @@ test("top prints once without a terminal, with a watched prefix and a key whose 
   expect(out).toMatch(/READS\/S.* CLIENT\n.* 127\.0\.0\.1\n.*\(total\)\n\n.* KEYS\n/);
   expect(out).toContain(" h\\xff\\x1b\n");
   expect(clients).toMatchObject([{ kind: "address", name: "127.0.0.1", watchers: 1 }]);
-  expect(keys.find(({ name }) => name === "feed/")).toMatchObject({ kind: "prefix", watchers: 1 });
-  expect(keys.find(({ name }) => name === "feed/").eventsPerSecond).toBeGreaterThan(0);
+  const watched = keys.find(({ name }: { name: string }) => name === "feed/");
+  expect([watched.kind, watched.watchers, watched.eventsPerSecond > 0]).toEqual(["prefix", 1, true]);
   expect(await ctl("top", "--limit=0")).toMatchObject({ out: "", error: expect.stringContaining("1 and 100") });
 }, 30_000);
