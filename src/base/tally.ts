@@ -16,7 +16,7 @@ export const STAGES = [0, 1, 2, 3] as const;
 /** The process-wide sums, in the order of their cells: bytes, connections, and two for each stage's wait queue. */
 const SUMS = [
   ...["allowance", "shared", "transit", "lasting", "overdrafts", "unsent", "unread"] as const,
-  ...["connections", "newcomers"] as const,
+  ...["connections", "newcomers", "calls"] as const,
   ...STAGES.flatMap((stage) => [`waiters${stage}`, `overdrawn${stage}`] as const),
 ];
 /** The elements of `Tally.counters`: the refusals at each limit, and the peak memory use. */
@@ -38,13 +38,16 @@ export function newTally(seed: number): Tally {
   };
 }
 
-/** One thread's view of a process-wide sum. If no Tally is given, the sum consists of this thread's part alone. */
+/** The unit of an amount that each thread keeps for itself. No part is ever large enough to be published. */
+export const UNPUBLISHED: number = Number.MAX_SAFE_INTEGER;
+
+/** One thread's view of a process-wide sum. */
 export class Amount {
   /** This thread's contribution to the process-wide sum. */
   own = 0;
-  readonly #cells: Int32Array | undefined;
-  readonly #first: number = 0;
-  readonly #second: number = 0;
+  readonly #cells: Int32Array;
+  readonly #first: number;
+  readonly #second: number;
   readonly #unit: number;
   /** The number of units that this thread has added to the shared cells. */
   #publishedUnits = 0;
@@ -53,10 +56,9 @@ export class Amount {
    * `name` is one of SUMS, or else a phrase that names a client's sum and is hashed to two cells. This thread
    * publishes its part only in multiples of `unit`, so most changes do not write to shared memory.
    */
-  constructor(tally: Tally | undefined, name: typeof SUMS[number] | `${string} ${string}`, unit: number) {
-    this.#cells = tally?.cells;
+  constructor(tally: Tally, name: typeof SUMS[number] | `${string} ${string}`, unit: number) {
+    this.#cells = tally.cells;
     this.#unit = unit;
-    if (tally === undefined) return;
     const index = (SUMS as readonly string[]).indexOf(name);
     this.#first = index >= 0 ? index : SUMS.length + cellOf(name, tally.seed);
     this.#second = index >= 0 ? index : SUMS.length + TALLY_ROW_CELLS + cellOf(name, ~tally.seed);
@@ -65,19 +67,16 @@ export class Amount {
   /** The parts of all threads together. */
   get used(): number {
     const cells = this.#cells;
-    if (cells === undefined) return this.own;
     return this.own + (Math.min(cells[this.#first], cells[this.#second]) - this.#publishedUnits) * this.#unit;
   }
 
   add(more: number): void {
     this.own += more;
-    const cells = this.#cells;
-    if (cells === undefined) return;
     const units = Math.floor(this.own / this.#unit) - this.#publishedUnits;
     if (units === 0) return;
     this.#publishedUnits += units;
-    Atomics.add(cells, this.#first, units);
-    if (this.#second !== this.#first) Atomics.add(cells, this.#second, units);
+    Atomics.add(this.#cells, this.#first, units);
+    if (this.#second !== this.#first) Atomics.add(this.#cells, this.#second, units);
   }
 }
 

@@ -53,4 +53,4 @@ export {
 export { ConnectionLimit } from "./server/connection_limit.ts";
 export { Listener, ListenError, type ListenUrl } from "./server/listener.ts";
 export { OperationsServer } from "./server/operations_server.ts";
-export { divide, frontOptions, type FrontPlan } from "./server/relayed.ts";
+export { assemble, divide, frontOptions, type FrontPlan } from "./server/relayed.ts";

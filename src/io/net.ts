@@ -223,6 +223,17 @@ export type ListenAddress =
  */
 export type Handshake = (onEnd: () => void, onRead?: () => void) => void;
 
+/** An accepted TCP connection that is in no event loop, so that any thread of the process can adopt it. */
+export interface DetachedConnection {
+  readonly descriptor: number;
+  /** It tells this socket from a later one that has the same descriptor. */
+  readonly inode: number;
+  readonly remoteAddress: string;
+}
+
+/** Takes a new connection out of this thread's event loop. Returns undefined, and leaves it there, if it cannot. */
+export type Detach = () => DetachedConnection | undefined;
+
 /** Takes the connections of a listening socket. */
 export interface StreamAcceptor {
   /**
@@ -235,6 +246,11 @@ export interface StreamAcceptor {
    * method every connection is taken.
    */
   admitsConnection?(remoteAddress: string): boolean;
+  /**
+   * Offers an admitted TCP connection for another thread, before anything is read. Returns whether it has detached the
+   * connection, of which the acceptor then hears no more. Only Bun on Linux calls this.
+   */
+  passOn?(remoteAddress: string, detach: Detach): boolean;
   /**
    * Calls `begin`, now or later, to start a TLS handshake, or returns false to drop the connection. `clock` is the
    * network's. `mayBeBrowser` inspects the ClientHello. Without this method the handshake starts at once.

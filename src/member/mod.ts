@@ -78,7 +78,7 @@ export {
   readMeta,
   type StateDigest,
 } from "./database/mod.ts";
-export { type AutopilotEvent, neededMemory, unevictableSizeMax } from "./common/mod.ts";
+export { type AutopilotEvent, neededMemory, spareSize, unevictableSizeMax } from "./common/mod.ts";
 export { neededCapacity, needsOf } from "./database/mod.ts";
 export { Level } from "./space/mod.ts";
 export { Member } from "./member.ts";

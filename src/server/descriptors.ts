@@ -18,7 +18,7 @@ const DESCRIPTORS_RESERVED_FRACTION = 1 / 8;
  */
 const PEER_CONNECTIONS_MAX = 256;
 const PEER_DESCRIPTORS_FRACTION = 1 / 16;
-/** File descriptors that a front thread takes for its event loop and its listening sockets. */
+/** File descriptors that a front thread takes for its event loop, and for the files that it reads. */
 const FRONT_DESCRIPTORS = 8;
 
 /**
@@ -35,6 +35,14 @@ export function connectionsFor(limit: number, frontCount = 0): number {
   }
   if (limit === Infinity) return Infinity;
   return limit - Math.max(reservedMin, Math.floor(limit * DESCRIPTORS_RESERVED_FRACTION));
+}
+
+/** Returns how many front threads fit into the descriptors that clients may not use anyway. */
+export function frontCountWithin(limit: number): number {
+  return Math.max(
+    0,
+    Math.floor((limit * DESCRIPTORS_RESERVED_FRACTION - DESCRIPTORS_RESERVED_MIN) / FRONT_DESCRIPTORS),
+  );
 }
 
 /** Returns the maximum number of peer connections. They come out of the descriptors that clients may not use. */

@@ -26,7 +26,7 @@ import { type AuthenticationSetup, usersFileMetrics } from "./authentication/mod
 import { autopilotMetrics, type Pilot } from "./autopilot/mod.ts";
 import type { BackupSupervisor } from "./backup/mod.ts";
 import { publicConditions } from "./conditions.ts";
-import { autoFrontMetric } from "./front_count.ts";
+import { autoFrontCount, autoFrontMetric } from "./front_count.ts";
 import type { Fronts } from "./fronts/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { processVars } from "./process_vars.ts";
@@ -41,7 +41,7 @@ export interface OperationsParts {
   readonly backup: BackupSupervisor | undefined;
   readonly pilot: Pilot | undefined;
   readonly authentication: AuthenticationSetup;
-  readonly fronts: Fronts | undefined;
+  readonly fronts: Fronts;
   readonly budget: Budget;
   readonly methods: readonly Method[];
   readonly api: ApiMetrics;
@@ -73,8 +73,8 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
           ? autopilotMetrics(member.conditions, pilot.events.findLast((one) => !one.isRefusal)?.timeMs ?? 0)
           : [],
         ...usersFileMetrics(authentication.isFileFailing),
-        autoFrontMetric(config.frontThreadsAutoBytes),
-        ...fronts?.metrics() ?? [],
+        autoFrontMetric(autoFrontCount(config)),
+        ...fronts.metrics(),
       ],
     );
   const page = pageFor(false);

@@ -5,10 +5,8 @@ import process from "node:process";
 import { isLoopbackEndpoint } from "../base/addresses.ts";
 import { type Condition, conditionOf } from "../base/conditions/condition.ts";
 import { ApiError, ApiMetrics, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
-import { Budget } from "../transport/admission/mod.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
 import {
-  ClientServer,
   type ClientSettings,
   type DebugOptions,
   type OperationsOptions,
@@ -18,15 +16,7 @@ import {
 import { sleep } from "../io/clock.ts";
 import { TaskGroup } from "../io/tasks.ts";
 import type { Method } from "../transport/rpc/call/mod.ts";
-import {
-  descriptorLimit,
-  memoryLimit,
-  systemClock,
-  systemCrypto,
-  systemDisk,
-  systemEntropy,
-  systemNetwork,
-} from "../io/system/mod.ts";
+import { memoryLimit, systemClock, systemCrypto, systemDisk, systemEntropy, systemNetwork } from "../io/system/mod.ts";
 import { type AccessOptions, type ClusterOrigin, Member, type ProcessStatistics } from "../member/mod.ts";
 import { Wal } from "../storage/wal/mod.ts";
 import { idText } from "../cluster/membership/mod.ts";
@@ -44,18 +34,9 @@ import {
 } from "../observability/mod.ts";
 import { openPilot, type Pilot, type Start, waitingPage } from "./autopilot/mod.ts";
 import { BackupLookout, type BackupSupervisor, startBackup } from "./backup/mod.ts";
-import {
-  type BackupSettings,
-  chooseValueCacheSize,
-  type Config,
-  type LiveConfig,
-  tellConnectionRefused,
-  withinDescriptors,
-} from "../config/mod.ts";
+import { type BackupSettings, chooseValueCacheSize, type Config, type LiveConfig } from "../config/mod.ts";
 import { consoleFiles, consoleSetting } from "./console_page.ts";
-import { connectionsFor } from "./descriptors.ts";
-import { autoFrontCount } from "./front_count.ts";
-import { Fronts } from "./fronts/mod.ts";
+import { ClientPort } from "./client_port.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
 import { startClusterCheck, startPromotion } from "./join/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
@@ -65,7 +46,7 @@ import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum, doubtCondition, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
 import { expiriesOf, openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
-import { namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
+import type { Security } from "../transport/tls/mod.ts";
 import { withSharedPorts } from "./networks.ts";
 import { withoutSync } from "./unsafe_disk.ts";
 
@@ -139,12 +120,12 @@ export async function startServer(
       security.client?.close();
       security.peer.close();
       // This comes last, so that the wait for the threads takes no time from the checkpoint.
-      if (front instanceof Fronts) await front.terminate();
+      await front?.fronts.terminate();
     }
   };
   tasks.onStop(() => pilot?.stop());
   try {
-    front = await openFront(config, security.client, log, onHandshakeRefused);
+    front = await ClientPort.open(config, security.client, log, onHandshakeRefused);
     monitoring = await OperationsServer.open({
       network: config.socketReusePort ? withSharedPorts(systemNetwork) : systemNetwork,
       urls: config.listenMetricsUrls,
@@ -168,7 +149,7 @@ export async function startServer(
     const piloted = await pilot?.prepare(onWait);
     let isReady = false;
     const watched = () => ({ clock: systemClock, log, member: member!, peers: peers.transport.statistics });
-    const { budget } = front;
+    const { budget, fronts } = front;
     const { keyConditions, keyExpiries, ...credentials } = accessOptions(config, tasks, log);
     const access = { ...credentials, protection: authentication.protection };
     const expiries = () => [...expiriesOf(security, config, member?.members ?? []), ...keyExpiries()];
@@ -178,6 +159,7 @@ export async function startServer(
       piloted,
       onWait,
       access,
+      threadsSize: () => fronts.memorySize,
       statistics: () =>
         processStatistics({
           methods: handlers?.methods ?? [],
@@ -200,9 +182,8 @@ export async function startServer(
         // Without a guest role, unauthenticated callers are refused anyway, so their limit is not worth reporting.
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), failing, isShortOf: budget.isShortOf, guestLimit };
-        const fronts = front instanceof Fronts ? front : undefined;
-        const frontStall = fronts?.supervisor.stall;
-        const certificates = fronts?.certificates ?? security.client?.clientCertificates.expiring(Date.now());
+        const frontStall = fronts.supervisor.stall;
+        const { certificates } = front!;
         // Both ports may use the same files.
         const files = [...security.peer.fileConditions, ...security.client?.fileConditions ?? []];
         return member === undefined ? [] : [
@@ -222,7 +203,7 @@ export async function startServer(
       onFatal: onFailure,
       checkFounding: () => authentication.checkFounding(),
     });
-    if (front instanceof Fronts) front.supervisor.onCheck = (is) => member!.impairments.set("FRONT_THREAD_STALLED", is);
+    fronts.supervisor.onCheck = (is) => member!.impairments.set("FRONT_THREAD_STALLED", is);
     await pilot?.steer(member, onFailure);
     const joined = config.join && await startClusterCheck(config.join, { tasks, log, member, onFailure });
     const events = new ClusterEvents(member, tasks, (id) => peers.transport.statistics.of(id).isActive);
@@ -293,30 +274,6 @@ function urlFields(config: Config) {
   };
 }
 
-type ClientPort = ClientServer | Fronts;
-
-function openFront(
-  config: Config,
-  security: Security | undefined,
-  log: ProcessLogger,
-  onHandshakeRefused: ((refused: RefusedHandshake) => void) | undefined,
-): Promise<ClientPort> {
-  const { frontThreads, socketReusePort: sharesPorts } = config;
-  const count = frontThreads === "auto" ? autoFrontCount(config.frontThreadsAutoBytes) : frontThreads;
-  if (frontThreads === "auto") log.info("chose the number of front threads", { count });
-  const settings = withinDescriptors(config.budget, connectionsFor(descriptorLimit(), count), log);
-  const where = { urls: config.listenClientUrls, httpUrls: config.listenClientHttpUrls, security };
-  if (count > 0) return Fronts.open({ ...where, count, sharesPorts, budget: settings, log, onHandshakeRefused });
-  const budget = new Budget(settings.bytesMax, settings.limits);
-  return ClientServer.open({
-    ...where,
-    namesUser,
-    network: sharesPorts ? withSharedPorts(systemNetwork) : systemNetwork,
-    budget,
-    onConnectionRefused: () => tellConnectionRefused(budget, log),
-  });
-}
-
 function backUp(
   config: Config,
   settings: BackupSettings,
@@ -337,6 +294,7 @@ interface MemberStart {
   readonly tasks: TaskGroup;
   readonly transport: Transport;
   readonly access: AccessOptions;
+  readonly threadsSize: () => number;
   readonly statistics: () => ProcessStatistics;
   readonly conditions: () => Condition[];
   readonly onFatal: (reason: Error) => void;
@@ -416,6 +374,7 @@ async function startMember(start: MemberStart): Promise<Member> {
     keepsOldValues: valueCacheSize === Infinity,
     valueCacheSize,
     memoryLimit,
+    threadsSize: start.threadsSize,
     processStatistics: statistics,
     processConditions: start.conditions,
     recoverCommand: recoverCommand(config),
@@ -466,8 +425,8 @@ function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authenti
     metrics: api,
     measuresCalls: config.metrics === "extensive",
   });
-  const fronts = front instanceof Fronts ? front : undefined;
-  const shown = { ...parts, peers: peers.transport.statistics, budget: front.budget, fronts, methods, api };
+  const { budget, fronts } = front;
+  const shown = { ...parts, peers: peers.transport.statistics, budget, fronts, methods, api };
   return { methods, operations: operationsOptions(shown), debug: debugOptions(shown) };
 }
 

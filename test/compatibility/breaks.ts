@@ -52,6 +52,7 @@ export const BREAKS: readonly Break[] = [
     title: "Access settings are enforced while authentication is disabled.",
     removed: ["condition GUESTS_UNRESTRICTED", "condition OIDC_UNENFORCED"],
   },
+  { title: "Front threads are the default.", removed: ["condition FRONT_THREADS_UNUSED"] },
   { title: "An empty or overridden protection is an error." },
   { title: "Founding a cluster on a network address that Keelson chose takes a credential." },
   { title: "What leaves the users file is revoked." },

@@ -7,7 +7,7 @@ import type { Budget } from "../../src/transport/admission/budget.ts";
 import type { Clock } from "../../src/io/clock.ts";
 import type { Method } from "../../src/transport/rpc/call/call.ts";
 import type { Waker } from "../../src/io/threads.ts";
-import { CoreRelay, FrontRelay, linkEnds } from "../../src/transport/rpc/relay/mod.ts";
+import { CoreRelay, FrontRelay, linkEnds, Mirror, mirrorMemory } from "../../src/transport/rpc/relay/mod.ts";
 
 /** If this is undefined, the protocol handlers call their methods directly. */
 export const RING_SIZE: number | undefined = Number(process.env["KEELSON_RING"]) || undefined;
@@ -28,12 +28,14 @@ export interface RelayOptions {
   readonly clock: Clock;
   readonly budget: Budget;
   readonly ringSize: number;
+  readonly mirrorHalfSize?: number;
   readonly waker?: Waker;
 }
 
 export function relayTo(methods: readonly Method[], options: RelayOptions): FrontRelay {
   const { clock, budget, ringSize, waker = wakerBy((wake) => clock.defer(wake)) } = options;
   const [end, frontEnd] = linkEnds(ringSize);
-  new CoreRelay({ end, waker, clock, methods, budget });
-  return new FrontRelay(frontEnd, waker, clock);
+  const mirror = new Mirror(mirrorMemory(options.mirrorHalfSize));
+  new CoreRelay({ end, mirror, waker, clock, methods, budget });
+  return new FrontRelay(frontEnd, mirror, waker, clock);
 }

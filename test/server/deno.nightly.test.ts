@@ -12,7 +12,7 @@ const [DENO, MAIN] = ["node_modules/deno/deno", "src/main.ts"].map((path) => joi
 const keelson = async (...args: string[]) => (await executeOrThrow(DENO, ["run", "-A", MAIN, ...args])).stdout;
 
 test(
-  "three members with a secret and front threads keep a write through a kill, and serve the commands and the console",
+  "three members with a secret keep a write through a kill, and serve the commands and the console",
   async () => {
     const directory = mkdtempSync(join(tmpdir(), "keelson-deno-"));
     const secret = `--secret-file=${join(directory, "secret")}`;
@@ -20,7 +20,7 @@ test(
     const urls = (await freePorts(6)).map((port) => `https://127.0.0.1:${port}`);
     const addresses = [0, 1, 2].map((n) => ({ name: `m${n}`, clientUrl: urls[n], peerUrl: urls[3 + n] }));
     const command = [DENO, "run", "-A", MAIN];
-    const flags = [secret, "--front-threads=1"];
+    const flags = [secret];
     const members = localCluster(addresses, { command, environment: process.env, directory, flags });
     const ask = (url: string, ...args: string[]) =>
       keelson(...args, secret, `--endpoints=${url}`, "--dial-timeout=30s", "--command-timeout=30s");

@@ -1,39 +1,62 @@
 import { expect, test } from "bun:test";
+import { FRONT_THREAD_SIZE } from "../../src/base/limits.ts";
 import { configText, makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
-import { autoFrontCount, frontCountFor } from "../../src/server/front_count.ts";
+import { cacheSizeMax, unevictableSizeMax } from "../../src/member/common/memory_limits.ts";
+import type { MemberOptions } from "../../src/member/common/options.ts";
+import { connectionsFor } from "../../src/server/descriptors.ts";
+import { frontCountFor } from "../../src/server/front_count.ts";
+
+const LARGE = {
+  coreCount: 64,
+  memorySize: 256e9,
+  reservableSize: Infinity,
+  taskCount: Infinity,
+  descriptorCount: 65_536,
+};
+
+function countFor(limits: Partial<typeof LARGE>, environment: Record<string, string> = {}): number {
+  const settings = new Settings();
+  readEnvironment(environment, settings);
+  return frontCountFor(makeConfig(settings), { ...LARGE, ...limits });
+}
 
 test.each([
   [0.25, 4, 0],
   [2.9, 4, 0],
   [3, 4, 2],
   [4.5, 4, 3],
-  [8, 4, 7],
+  [8, 8, 7],
   [96, 256, 8],
-  [96, 2, 4],
-  [96, 1, 2],
-  [96, 0.999_997_44, 2],
+  [96, 4, 6],
+  [96, 2, 2],
+  [96, 0.999_997_44, 1],
   [96, 0.9, 0],
-])("%p cores and %p GB get %d front threads", (cores, gigabytes, count) => {
-  expect(frontCountFor(cores, gigabytes * 1e9, "linux")).toBe(count);
+])("%p cores and %p GB get %d front threads", (coreCount, gigabytes, count) => {
+  expect(countFor({ coreCount, memorySize: gigabytes * 1e9 })).toBe(count);
 });
 
-test.each([
-  ["0", Infinity, 8],
-  ["536870912", Infinity, 0],
-  ["2Gi", Infinity, 4],
-  ["0", 0.3, 0],
-  ["2Gi", 1.5, 3],
-])("a large node with front-threads-auto-bytes %s and %p GB to reserve gets %d", (size, gigabytes, count) => {
-  const settings = new Settings();
-  readEnvironment({ KEELSON_FRONT_THREADS_AUTO_BYTES: size }, settings);
-  const limits = { coreCount: 64, memorySize: 256e9, reservableSize: gigabytes * 1e9 };
-  expect(autoFrontCount(makeConfig(settings).frontThreadsAutoBytes, limits)).toBe(count);
+test.each([["0", 8], ["536870912", 0], ["2Gi", 3]])("front-threads-auto-bytes %s allows %d", (size, count) => {
+  expect(countFor({}, { KEELSON_FRONT_THREADS_AUTO_BYTES: size })).toBe(count);
 });
 
-test.each(["darwin", "win32"] as const)("%s gets no front threads", (platform) => {
-  expect(frontCountFor(16, 64e9, platform)).toBe(0);
+test("no thread starts under a limit at which it could end the process, or would take a client's descriptor", () => {
+  const limits = [{ reservableSize: 64e9 }, { taskCount: 100 }, { descriptorCount: 1024 }, { descriptorCount: 1400 }];
+  expect(limits.map((one) => countFor(one))).toEqual([0, 0, 0, 3]);
+  expect(countFor({}, { ETCD_MEMORY_MLOCK: "true" })).toBe(0);
+  expect(connectionsFor(1400, 3)).toBe(connectionsFor(1400));
 });
+
+test.each([1e9, 2e9, 4e9, 8e9])(
+  "with %d bytes and the most keys, the cache gives up what the threads take",
+  (limit) => {
+    const size = countFor({ memorySize: limit }) * FRONT_THREAD_SIZE;
+    const keysSize = unevictableSizeMax({ limit, unevictableSize: 0, tombstonesSize: 0 });
+    const cacheSize = (threadsSize: number) =>
+      cacheSizeMax({ memoryLimit: () => limit, threadsSize: () => threadsSize } as MemberOptions, keysSize, 0);
+    expect(cacheSize(0) - cacheSize(size)).toBeCloseTo(size, -1);
+  },
+);
 
 test.each(["auto", 0, 1] as const)("front-threads may be %p as a flag, as a variable and in a file", (value) => {
   const [flag, variable, file] = [new Settings(), new Settings(), new Settings()];

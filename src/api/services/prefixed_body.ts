@@ -1,10 +1,11 @@
-import type { MessageBody } from "../../transport/rpc/call/mod.ts";
+import type { MessageBody, SharedTail } from "../../transport/rpc/call/mod.ts";
 
 /** A message body whose first `skippedSize` bytes are replaced by `prefix`. */
 export class PrefixedBody implements MessageBody {
   readonly size: number;
   readonly rewind: (() => void) | undefined;
   readonly whenReadable: (() => Promise<void>) | undefined;
+  readonly tail: SharedTail | undefined;
   readonly #body: MessageBody;
   #prefixLeft: Uint8Array;
   #skippedLeft: number;
@@ -14,6 +15,7 @@ export class PrefixedBody implements MessageBody {
     this.#prefixLeft = prefix;
     this.#skippedLeft = skippedSize;
     this.size = prefix.length + body.size - skippedSize;
+    this.tail = body.tail !== undefined && body.tail.size <= body.size - skippedSize ? body.tail : undefined;
     this.whenReadable = body.whenReadable?.bind(body);
     this.rewind = body.rewind && (() => {
       this.#prefixLeft = prefix;

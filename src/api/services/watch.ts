@@ -106,6 +106,7 @@ class WatchSession implements WatchOwner {
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
   readonly #tenantWatchers: TenantWatchers;
+  readonly #sharedSizeMin: number;
   readonly #meter: LoadMeter;
   readonly #metered: MeteredStream;
   readonly #renewal: Renewal | undefined;
@@ -129,6 +130,7 @@ class WatchSession implements WatchOwner {
     this.#caller = caller;
     this.#host = host;
     this.#call = call;
+    this.#sharedSizeMin = call.sharedSizeMin ?? Infinity;
     this.#resumesUntilMs = host.clock.monotonicMs() + RESUMING_MS;
     this.#watchers = new Reservation(call.budget, Use.LASTING);
     this.#renewal = host.renewedTokens.follow(call);
@@ -201,7 +203,8 @@ class WatchSession implements WatchOwner {
   }
 
   #next(): Uint8Array | MessageBody | undefined {
-    return this.#call.budget.isTight ? this.#borrow() : this.#stream.next();
+    const isShared = this.#stream.nextBlockSize >= this.#sharedSizeMin;
+    return isShared || this.#call.budget.isTight ? this.#borrow() : this.#stream.next();
   }
 
   /** Takes the next response, and counts it for `keelson top` if it is in the sample. */
@@ -218,8 +221,8 @@ class WatchSession implements WatchOwner {
   }
 
   /**
-   * Takes a response for a client that is near its memory limit. It stays in the memory of the outbox until it is sent,
-   * so a watcher neither waits for the budget nor holds any of it while its client pauses.
+   * Takes a response that is not copied. It stays in the memory of the outbox until it is sent, so a watcher near its
+   * memory limit neither waits for the budget nor holds any of it while its client pauses.
    */
   #borrow(): MessageBody | undefined {
     const response = this.#stream.lend(() => this.#onReturned());

@@ -73,7 +73,7 @@ export const STATUS_ROWS = {
   // thread.
   FRONT_THREAD_STALLED: [
     "problem",
-    "some client connections hang, because {threadCount} front thread(s) made no progress for {stalledMs}",
+    "has ended the connections of {threadCount} front thread(s), which made no progress for {stalledMs}",
     "restart the member if it lasts; --front-threads=0 serves clients without such threads",
   ],
 } as const satisfies Rows;
@@ -612,17 +612,12 @@ export const DOCTOR_ROWS = {
   MAIN_THREAD_SHARED: [
     "warning",
     `${MAIN_THREAD}, and serves the client connections too, so more cores would help`,
-    "set --front-threads=auto, on a machine with at least three cores and 1 GB of memory",
+    "front threads start from the third connection on, given three cores, 1 GB of memory and no --front-threads=0",
   ],
   MAIN_THREAD_FULL: [
     "warning",
     `${MAIN_THREAD}, although front threads serve the connections, so more cores would not help`,
     "`top` shows which clients cause the load. Spread reads over the members, or use faster cores",
-  ],
-  FRONT_THREADS_UNUSED: [
-    "warning",
-    "may have to serve the cluster's {connectionCount} connections on its main thread, and has the cores and memory for {threadCount} front threads",
-    "set --front-threads=auto, so that it serves more clients and accepts them sooner after a failover",
   ],
   QUOTA_TOO_SMALL_FOR_ETCD: [
     "warning",

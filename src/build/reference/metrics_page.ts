@@ -74,7 +74,7 @@ function everyMetric(): Metric[] {
     ...usersFileMetrics(false),
     ...auditMetrics(anything()),
     autoFrontMetric(0),
-    ...frontMetrics([{ relay: undefined, statistics: undefined }]),
+    ...frontMetrics([{ connectionCount: 0, relay: undefined, statistics: undefined }]),
   ];
 }
 

@@ -14,13 +14,7 @@ import { backupCondition, compactionCondition, mainThreadCondition, type Sample 
 import { complete } from "./overview.ts";
 import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
 import { measure, withPage } from "./measure.ts";
-import {
-  etcdQuotaConditions,
-  frontConditions,
-  memoryConditions,
-  rewriteConditions,
-  takeoverConditions,
-} from "./sizing.ts";
+import { etcdQuotaConditions, memoryConditions, rewriteConditions, takeoverConditions } from "./sizing.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
 /** The time over which the load of a main thread is measured. */
@@ -89,7 +83,6 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
         })),
         ...memoryConditions(pages[i]),
         ...etcdQuotaConditions(pages[i]),
-        ...frontConditions(pages[i], pages),
         mainThreads[i],
       ])
     ),

@@ -1,11 +1,11 @@
 /**
- * Checks what a member needs: memory by the formula of docs/sizing.md, front threads (worker threads for TLS and HTTP),
- * and free disk space to rewrite its database.
+ * Checks what a member needs: memory by the formula of docs/sizing.md, and free disk space to rewrite its database.
  */
 
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
+import { FRONT_THREAD_SIZE } from "../../base/limits.ts";
 import { QUOTA_COMPATIBLE_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import { DiskError } from "../../io/disk.ts";
 import { memoryLimit, spaceOf, systemDisk } from "../../io/system/mod.ts";
@@ -15,13 +15,6 @@ import { metricOf } from "./measure.ts";
 
 /** With less data than this, the memory usage at a full quota cannot be extrapolated. */
 const PROJECTED_DATA_SIZE_MIN = 50e6;
-/**
- * Front threads are suggested from this many connections on. Below it, a single thread accepts all of them over TLS in
- * about a second.
- */
-const FRONT_CONNECTIONS_MIN = 500;
-/** The memory in bytes that a front thread, which serves client connections, takes under load. */
-const FRONT_MEMORY_SIZE = 50e6;
 
 /** Checks by a member's metrics whether it has enough memory. Skips etcd, and a Keelson without a value cache. */
 export function memoryConditions(page: string): Condition[] {
@@ -34,7 +27,7 @@ export function memoryConditions(page: string): Condition[] {
   // The memory for `scale` times the present data. A member holds two copies of its data while it installs a snapshot.
   const scaledMemory = (scale: number): number => {
     const cached = Math.min(cacheBytes, Math.max(0, dataBytes - unevictableBytes) * scale);
-    return neededMemory(unevictableBytes * scale + cached) + frontCountOf(page) * FRONT_MEMORY_SIZE;
+    return neededMemory(unevictableBytes * scale + cached) + frontCountOf(page) * FRONT_THREAD_SIZE;
   };
   const neededBytes = scaledMemory(1);
   const isProjected = dataBytes >= PROJECTED_DATA_SIZE_MIN && quotaBytes > dataBytes;
@@ -49,17 +42,6 @@ export function memoryConditions(page: string): Condition[] {
 
 export function frontCountOf(page: string): number {
   return page.match(/^keelson_front_connections\{/gm)?.length ?? 0;
-}
-
-/**
- * Suggests front threads, unless the member has them, or has too few cores or clients to benefit. The clients of all
- * members count, because failovers can leave them all on one.
- */
-export function frontConditions(page: string, allPages: readonly string[]): Condition[] {
-  const threadCount = metricOf(page, "keelson_front_threads_auto");
-  const connectionCount = allPages.reduce((sum, one) => sum + (metricOf(one, "keelson_client_connections") || 0), 0);
-  const wouldHelp = frontCountOf(page) === 0 && threadCount > 0 && connectionCount >= FRONT_CONNECTIONS_MIN;
-  return wouldHelp ? [condition("FRONT_THREADS_UNUSED", { connectionCount, threadCount })] : [];
 }
 
 /**

@@ -5,7 +5,6 @@
  * The file is long because it is one table, in the order of `--help`.
  */
 
-import process from "node:process";
 import * as v from "valibot";
 import { formatDuration } from "../../base/text/duration.ts";
 import type { LogLevel } from "../../io/log.ts";
@@ -131,15 +130,11 @@ const MEMBER = group("Member", [
     "Set SO_REUSEPORT on listeners, so that other processes can share the ports.",
   ),
   etcd("socket-reuse-address", "bool", "false", "No effect: SO_REUSEADDR is always set."),
-  own("front-threads", "uint", "0", "Threads for client sockets, TLS and HTTP (auto: by CPU and memory limits).", {
+  own("front-threads", "uint", "auto", "Threads for client sockets, TLS and HTTP (auto: by load, CPU and memory).", {
     choices: ["auto"],
     schema: v.pipe(
       v.union([v.literal("auto"), v.number()]),
       v.check((count) => count === "auto" || count <= 64, "must be at most 64"),
-      v.check(
-        (count) => count === "auto" || count <= 1 || process.platform === "linux",
-        "must be 0, 1 or auto here: only Linux balances the connections of one port across threads",
-      ),
     ),
   }),
   own(

@@ -3,7 +3,7 @@
 import type { Condition } from "../../base/conditions/condition.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import type { ByteStream, Network } from "../../io/net.ts";
+import type { ByteStream, Detach, Network } from "../../io/net.ts";
 import { systemClock } from "../../io/system/mod.ts";
 import { ArrivalQueue, Budget, type BudgetShare } from "../../transport/admission/mod.ts";
 import type { Http1Server } from "../../transport/http1/mod.ts";
@@ -49,6 +49,13 @@ export interface ClientUrls {
   readonly budget?: Budget;
   /** Called when a connection was closed because there were too many. */
   readonly onConnectionRefused?: () => void;
+  /** On a front thread, called when a connection has closed. The core thread has admitted it, and counts it. */
+  readonly onAdoptedClosed?: (remoteAddress: string) => void;
+  /**
+   * Offers each admitted connection for a front thread. `position` is its listener's among those for TCP, in the order
+   * in which they were opened. See `StreamAcceptor.passOn`.
+   */
+  readonly passOn?: (position: number, detach: Detach) => boolean;
 }
 
 /** The settings are plain data, so they can be sent to a front thread. */
@@ -117,7 +124,7 @@ export class ClientServer {
         if (!isTaken) options.onConnectionRefused?.();
         return isTaken;
       },
-      disconnect: (remoteAddress: string) => budget.disconnect(remoteAddress),
+      disconnect: options.onAdoptedClosed ?? ((remoteAddress: string) => budget.disconnect(remoteAddress)),
       // Refused connections use file descriptors while they are sent their error. So their number stays well below the
       // number of descriptors that the member reserves for itself.
       refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
@@ -125,9 +132,13 @@ export class ClientServer {
     };
     const server = new ClientServer(budget, new UnusedCertificates(options.namesUser));
     const early = server.#early;
+    const passOn = (listener: Listener, detach: Detach): boolean => {
+      const position = server.#listeners.filter(({ url }) => url.path === "").indexOf(listener);
+      return position >= 0 && options.passOn!(position, detach);
+    };
     server.#listeners = await openListeners(
       [[urls, isGrpcApart ? "grpc" : "grpc+http"], [httpUrls, "http"]],
-      { network, limit, security },
+      { network, limit, security, passOn: options.passOn && passOn },
       { serve: early.serve.bind(early), refuse: connectionRefuser(undefined, systemClock) },
     );
     return server;

@@ -3,11 +3,11 @@ import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../io/ne
 import type { FrontClient, FrontRelay } from "../../transport/rpc/relay/mod.ts";
 
 /**
- * Opens the connection's channel to the core thread (a relay lane), which lasts as long as `stream`. Returns the stream
+ * Opens the connection's channel to the core thread (a relay lane), which ends with `stream` and its calls. Returns the stream
  * to be served in its place.
  */
 export function withLane(relay: FrontRelay, stream: ByteStream, share: BudgetShare): ByteStream {
-  const held: HeldStream = new HeldStream(stream, () => lane.close());
+  const held: HeldStream = new HeldStream(stream, () => lane.closeWhenIdle());
   const lane = relay.connect(held, share);
   return held;
 }

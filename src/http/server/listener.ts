@@ -9,6 +9,7 @@ import type { Clock } from "../../io/clock.ts";
 import {
   type ByteStream,
   type ByteStreamListener,
+  type Detach,
   type Handshake,
   isSecureScheme,
   type Network,
@@ -110,6 +111,8 @@ export interface ListenerOptions {
   readonly security?: ListenerSecurity;
   /** Whether a listener with TLS (`security`) also accepts cleartext connections. Default: false. */
   readonly allowsCleartext?: boolean;
+  /** Offers each admitted connection for another thread. See `StreamAcceptor.passOn`. Default: all are served here. */
+  readonly passOn?: (listener: Listener, detach: Detach) => boolean;
 }
 
 const PROTOCOLS: Readonly<Record<Traffic, readonly string[]>> = {
@@ -140,6 +143,7 @@ export class Listener implements StreamAcceptor {
   readonly allowsCleartext: boolean;
   readonly unsentSizeMax: number | undefined;
   readonly #limit: ConnectionCounter;
+  readonly #passOn: ListenerOptions["passOn"];
   readonly #handshakes = new HandshakeSource("others");
   readonly #sniffers = new Set<Sniffer>();
   /** The remote addresses of the connections beyond the limit. */
@@ -149,13 +153,14 @@ export class Listener implements StreamAcceptor {
   #acceptor = CLOSES_ALL;
   #isClosed = false;
 
-  private constructor(url: ListenUrl, { traffic, limit, security, allowsCleartext }: ListenerOptions) {
+  private constructor(url: ListenUrl, { traffic, limit, security, allowsCleartext, passOn }: ListenerOptions) {
     this.url = url;
     this.traffic = traffic;
     this.unsentSizeMax = traffic === "http" ? undefined : GRPC_UNSENT_SIZE_MAX;
     this.isSecure = security !== undefined;
     this.allowsCleartext = security === undefined || (allowsCleartext ?? false);
     this.#limit = limit;
+    this.#passOn = passOn;
   }
 
   /** Opens the listening socket. Until `accept` is called, it closes every incoming connection. Throws ListenError. */
@@ -198,6 +203,10 @@ export class Listener implements StreamAcceptor {
 
   admitsConnection(remoteAddress: string): boolean {
     return this.#limit.tryConnect(remoteAddress) || this.#tryKeepRefused(remoteAddress);
+  }
+
+  passOn(remoteAddress: string, detach: Detach): boolean {
+    return !this.#refused.has(remoteAddress) && (this.#passOn?.(this, detach) ?? false);
   }
 
   /**

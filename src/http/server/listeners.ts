@@ -5,6 +5,7 @@ import {
   type Acceptor,
   type ConnectionCounter,
   Listener,
+  type ListenerOptions,
   type ListenerSecurity,
   type ListenUrl,
   type Traffic,
@@ -15,12 +16,13 @@ export interface ListenersOptions {
   readonly limit: ConnectionCounter;
   /** The TLS configuration for `https` and `unixs` URLs. */
   readonly security?: ListenerSecurity;
+  readonly passOn?: ListenerOptions["passOn"];
 }
 
 /** Opens the sockets for all URLs. Throws ListenError, with nothing left open. */
 export async function openListeners(
   groups: readonly (readonly [urls: readonly ListenUrl[], traffic: Traffic])[],
-  { network, limit, security }: ListenersOptions,
+  { network, limit, security, passOn }: ListenersOptions,
   acceptor: Acceptor,
 ): Promise<Listener[]> {
   const opened: Listener[] = [];
@@ -28,7 +30,7 @@ export async function openListeners(
     for (const [urls, traffic] of groups) {
       for (const [url, schemes] of byAddress(urls)) {
         const speaks = schemes.isSecure ? { security, allowsCleartext: schemes.isCleartext } : {};
-        const listener = await Listener.open(url, { traffic, limit, network, ...speaks });
+        const listener = await Listener.open(url, { traffic, limit, network, passOn, ...speaks });
         listener.accept(acceptor);
         opened.push(listener);
       }

@@ -1,11 +1,11 @@
 /**
- * A ClientServer on a front thread, a worker that handles client connections for the member's own (core) thread.
- * `divide` cuts its options into plain data for the front and methods that stay on the core thread; `frontOptions` puts
- * them together again around a relay.
+ * The options of a ClientServer on any thread of a member. `divide` cuts them into plain data, which can be sent to a
+ * front thread, and methods, which stay on the member's own (core) thread. `assemble` puts them together again, around
+ * those methods or around a relay's proxies for them.
  *
- * `Central` (member pages, idempotency keys, the check of callers, console login and logout) is relayed as five
- * internal methods that no transport exposes. Their calls share the relay channel of the client that causes them, so
- * that client's limits and backpressure apply to them.
+ * `Central` (member pages, idempotency keys, the check of callers, console login and logout) becomes five internal
+ * methods that no transport exposes. Their calls use the budget of the client that causes them, so that client's limits
+ * and backpressure apply to them.
  */
 import { Hono } from "hono";
 import { concatBytes, EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
@@ -24,7 +24,7 @@ import { type Central, connectErrorContent, type ConsoleOptions, type Credential
 import type { ClientServerOptions, ClientSettings } from "./client_server.ts";
 import { withLane } from "./held_stream.ts";
 
-/** The plain data that is sent to a front thread to configure its server. */
+/** The plain data that configures a thread's server. */
 export interface FrontPlan {
   readonly settings: ClientSettings;
   /** The methods in order: the five of `Central`, then `serviceCount` of the services, then the console's. */
@@ -33,8 +33,8 @@ export interface FrontPlan {
   readonly console: { readonly isOn: boolean; readonly cookie: string } | undefined;
 }
 
-/** The options that each front thread provides itself. */
-export type FrontParts = Pick<ClientServerOptions, "descriptors" | "log"> & Pick<ConsoleOptions, "files">;
+/** The options that each thread provides itself. */
+export type FrontParts = Pick<ClientServerOptions, "descriptors" | "log" | "clock"> & Pick<ConsoleOptions, "files">;
 
 export function divide(options: ClientServerOptions): { plan: FrontPlan; methods: Method[] } {
   const { settings, console } = options;
@@ -48,13 +48,28 @@ export function divide(options: ClientServerOptions): { plan: FrontPlan; methods
   return { plan, methods };
 }
 
-export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...parts }: FrontParts): ClientServerOptions {
-  const { settings, shapes, serviceCount, console } = plan;
-  const [page, claimRequest, checkCaller, logIn, logOut, ...methods] = relay.methods(shapes);
+export function frontOptions(
+  plan: FrontPlan,
+  relay: FrontRelay,
+  parts: Omit<FrontParts, "clock">,
+): ClientServerOptions {
+  return {
+    ...assemble(plan, relay.methods(plan.shapes), { ...parts, clock: relay.clock }),
+    adopt: (stream, share) => withLane(relay, stream, share),
+    afterCoreTurn: (share, onDone) => relay.afterCoreTurn(share, onDone),
+  };
+}
+
+export function assemble(
+  plan: FrontPlan,
+  all: readonly Method[],
+  { files, ...parts }: FrontParts,
+): ClientServerOptions {
+  const { settings, serviceCount, console } = plan;
+  const [page, claimRequest, checkCaller, logIn, logOut, ...methods] = all;
   return {
     settings,
     ...parts,
-    clock: relay.clock,
     methods: methods.slice(0, serviceCount),
     console: console &&
       { isOn: () => console.isOn, cookie: console.cookie, methods: methods.slice(serviceCount), files },
@@ -66,8 +81,6 @@ export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...par
       logIn: async (credentials, client) => utf8Text(await ask(logIn, credentials, client)),
       logOut: async (token, client) => void await ask(logOut, token, client),
     },
-    adopt: (stream, share) => withLane(relay, stream, share),
-    afterCoreTurn: (share, onDone) => relay.afterCoreTurn(share, onDone),
   };
 }
 

@@ -46,6 +46,10 @@ export interface Libc {
   keepAlive?(fd: number, idleSeconds: number, intervalSeconds: number, probeCount: number): number;
   /** Changes the backlog of a listening socket, by calling listen again. */
   setBacklog?(fd: number, count: number): number;
+  /** Returns another descriptor for the same socket or file, which child processes do not inherit, or -1. */
+  duplicate?(fd: number): number;
+  /** Ends both directions of a connection, for all of its descriptors. */
+  shutDown?(fd: number): number;
   readonly readCached?: CachedRead;
   /** Makes this process the parent of its descendants whose own parent ends (prctl PR_SET_CHILD_SUBREAPER). */
   becomeSubreaper?(): number;
@@ -79,6 +83,10 @@ const FLOCK_OPERATIONS = { lock: 2 | 4, unlock: 8 };
 /** F_OFD_SETLK */
 const SET_DESCRIPTION_LOCK = 37;
 const WRITE_LOCK = 1;
+/** F_DUPFD_CLOEXEC */
+const DUPLICATE = 1030;
+/** SHUT_RDWR */
+const BOTH_DIRECTIONS = 2;
 /** struct flock on 64-bit Linux: short type, short whence, long start, long length (0: to the end), int pid. */
 const STRUCT_FLOCK_SIZE = 32;
 
@@ -143,6 +151,7 @@ const LINUX_SYMBOLS = {
   sendto: [["i32", "ptr", "u64", "i32", "ptr", "u32"], "i64"],
   setsockopt: [["i32", "i32", "i32", "ptr", "u32"], "i32"],
   listen: [["i32", "i32"], "i32"],
+  shutdown: [["i32", "i32"], "i32"],
   poll: [["ptr", "u64", "i32"], "i32"],
   close: [["i32"], "i32"],
   mlockall: [["i32"], "i32"],
@@ -266,6 +275,8 @@ function linuxLibc(
       }
     },
     startSession: () => symbols.setsid() === -1 ? error() : 0,
+    duplicate: (fd) => symbols.fcntl(fd, DUPLICATE, null) as number,
+    shutDown: (fd) => outcome(symbols.shutdown(fd, BOTH_DIRECTIONS)),
     exchangeNames(a, b) {
       const number = RENAMEAT2[process.arch];
       if (number === undefined) return ENOSYS;

@@ -25,9 +25,17 @@ export { endOnFault } from "./faults.ts";
 export { notifyInitDaemon } from "./init_daemon.ts";
 export { type Libc, loadLibc } from "./libc.ts";
 export { dropStartupCode, lockMemory, residentSize } from "./memory.ts";
-export { cpuLimit, memoryLimit, readOrEmpty, reservableSize } from "./process_limits.ts";
+export { cpuLimit, memoryLimit, readOrEmpty, reservableSize, taskLimit } from "./process_limits.ts";
 export { openJournal, type SendToJournal } from "./journal.ts";
-export { bunNetwork, nodeNetwork, systemNetwork } from "./net/mod.ts";
+export {
+  adoptConnection,
+  bunNetwork,
+  CAN_PASS_CONNECTIONS,
+  interruptConnection,
+  loadSocketOptions,
+  nodeNetwork,
+  systemNetwork,
+} from "./net/mod.ts";
 export {
   canonicalPath,
   copyOwner,

@@ -55,6 +55,12 @@ export function reservableSize(read: Read = readOrEmpty): number {
   );
 }
 
+/** The most threads and processes that `ulimit -u` and the cgroup allow. The runtime crashes if it gets no thread. */
+export function taskLimit(read: Read = readOrEmpty): number {
+  const ofUser = Number(/^Max processes +(\d+)/m.exec(read("/proc/self/limits"))?.[1] ?? Infinity);
+  return Math.min(ofUser, cgroupLimit(read, "pids", (readHere) => [Number(readHere("pids.max"))]));
+}
+
 /**
  * Returns MemTotal from /proc/meminfo, the only place that shows an LXC container's limit. The container cannot see the
  * cgroup that has the limit, and `totalmem` reports the host's memory.

@@ -67,6 +67,14 @@ export function neededMemory(unevictableSize: number): number {
 }
 
 /**
+ * Returns the bytes that the value cache can give up even if the unevictable data is at its maximum. Threads that take
+ * no more than this do not lower the number of keys that a member can hold.
+ */
+export function spareSize(limit: number): number {
+  return Math.max(0, limit - RESERVE_SIZE) * (1 - UNEVICTABLE_PEAK_FACTOR * UNEVICTABLE_SHARE - CACHE_SHARE_MIN);
+}
+
+/**
  * Returns the memory limit of the value cache, if the rest of the state takes `otherSize` bytes.
  *
  * It leaves `tombstonesSize` bytes free, since a single delete of all keys can add that much before the cache shrinks.
@@ -77,7 +85,7 @@ export function cacheSizeMax(options: MemberOptions, otherSize: number, tombston
   const limit = memoryLimitOf(options);
   const sizeMax = Math.max(limit - RESERVE_SIZE, UNEVICTABLE_SHARE * stateSize(limit));
   const peakSize = Math.max(UNEVICTABLE_PEAK_FACTOR * otherSize, otherSize + tombstonesSize);
-  const freeSize = Math.max(sizeMax - peakSize, stateSize(limit) * CACHE_SHARE_MIN);
+  const freeSize = Math.max(sizeMax - peakSize - (options.threadsSize?.() ?? 0), stateSize(limit) * CACHE_SHARE_MIN);
   return Math.min(options.valueCacheSize ?? Infinity, freeSize);
 }
 

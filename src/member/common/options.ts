@@ -196,6 +196,8 @@ export interface MemberOptions extends AccessOptions {
   readonly keepsOldValues?: boolean;
   /** Bytes that the process may use: see memory_limits.ts. It may change, and is called often. Default: no limit. */
   readonly memoryLimit?: () => number;
+  /** Bytes that the process's front threads may take. They come out of the value cache. Default: 0. */
+  readonly threadsSize?: () => number;
   /** The size of the value cache, in bytes. Default: no limit, and only large outdated values are evicted. */
   readonly valueCacheSize?: number;
   /**

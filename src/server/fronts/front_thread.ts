@@ -2,19 +2,20 @@
  * The entry point of a front thread, which serves client connections. An uncaught exception ends it, and the core
  * (main) thread then ends the process.
  */
+import { closeSync } from "node:fs";
 import process from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { serviceDescriptors } from "../../api/mod.ts";
 import { Budget } from "../../transport/admission/mod.ts";
-import { ClientServer, type ClientUrls, frontOptions, ListenError } from "../../http/mod.ts";
+import { ClientServer, frontOptions, type ListenUrl } from "../../http/mod.ts";
 import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
-import { systemClock, systemNetwork, systemWaker } from "../../io/system/mod.ts";
-import { FrontRelay } from "../../transport/rpc/relay/mod.ts";
+import type { Network, StreamAcceptor, TlsServer } from "../../io/net.ts";
+import { adoptConnection, loadSocketOptions, systemClock, systemNetwork, systemWaker } from "../../io/system/mod.ts";
+import { FrontRelay, Mirror } from "../../transport/rpc/relay/mod.ts";
 import { namesUser, Security } from "../../transport/tls/mod.ts";
-import { tellConnectionRefused } from "../../config/mod.ts";
 import { consoleFiles } from "../console_page.ts";
-import type { FrontSetup, Order, Report } from "./messages.ts";
-import { frontNetwork } from "./ports.ts";
+import type { Adoption, FrontSetup, Order, Report } from "./messages.ts";
+import { tellingOfChanges } from "./tls_files.ts";
 
 /** Log lines of one front that may wait for the core thread. Further ones are dropped, and counted. */
 const FRONT_REPORTS_MAX = 256;
@@ -22,84 +23,95 @@ const FRONT_REPORTS_MAX = 256;
 /** How often statistics are reported. The reports also show the `FrontSupervisor` that an idle thread runs. */
 const STATISTICS_INTERVAL_MS = 1000;
 
+interface Opened {
+  readonly server: ClientServer;
+  readonly security: Security | undefined;
+}
+
 const setup = workerData as FrontSetup;
 const log = reportingLogger();
-const budget = new Budget(setup.budget.bytesMax, setup.budget.limits, setup.tally);
-const relay = new FrontRelay(setup.end, systemWaker, systemClock);
-// This is not awaited here, because Deno drops worker messages that arrive before the listener is added.
-const opening = setup.security &&
-  Security.open(setup.security, log, "client", (refused) => reportOrDrop({ kind: "handshake refused", refused }));
-let server: ClientServer | undefined;
+const budget = new Budget(setup.settings.bytesMax, setup.settings.limits, setup.tally);
+const relay = new FrontRelay(setup.end, new Mirror(setup.mirror), systemWaker, systemClock);
+/** What takes the connections of each of the core thread's TCP listeners. */
+const listeners: { readonly acceptor: StreamAcceptor; readonly tls: TlsServer | undefined }[] = [];
+const opening: Promise<Opened | undefined> = open()
+  .catch((error: Error) => void report({ kind: "cannot serve", reason: error.message }));
 let droppedReportCount = 0;
 
-parentPort!.on("message", (order: Order) => void obey(order));
+parentPort!.on("message", async (order: Order) => {
+  const opened = await opening;
+  if (opened !== undefined) await obey(order, opened);
+  else if (order.kind === "adopt") drop(order);
+  if (order.kind === "stop") report({ kind: "stopped" });
+});
 systemClock.every(STATISTICS_INTERVAL_MS, async () => {
   const { user, system } = process.threadCpuUsage();
   const { holdCount, link: { fullCount: ringFullCount } } = relay;
   const processorSeconds = (user + system) / 1e6;
-  const certificates = (await opening)?.clientCertificates.expiring(Date.now()) ?? [];
+  const certificates = (await opening)?.security?.clientCertificates.expiring(Date.now()) ?? [];
   const statistics = { processorSeconds, holdCount, ringFullCount, droppedReportCount, certificates };
   report({ kind: "statistics", statistics });
 });
 
-async function obey(order: Order): Promise<void> {
-  const security = await opening;
+/** Rejects if the TLS files cannot be read. */
+async function open(): Promise<Opened> {
+  await loadSocketOptions();
+  // The audit log must not lose a refusal. There is at most one for each connection that the core thread has passed.
+  const security = setup.security &&
+    await Security.open(setup.security, log, "client", (refused) => report({ kind: "handshake refused", refused }));
+  const network: Network = {
+    ...systemNetwork,
+    listen(_at, acceptor, tls) {
+      listeners.push({ acceptor, tls });
+      return Promise.resolve({ address: "", close() {} });
+    },
+  };
+  const isTcp = ({ path }: ListenUrl): boolean => path === "";
+  const server = await ClientServer.open({
+    network,
+    urls: setup.urls.filter(isTcp),
+    httpUrls: setup.httpUrls.filter(isTcp),
+    isGrpcApart: setup.httpUrls.length > 0,
+    security: security && tellingOfChanges(security, () => report({ kind: "files changed" })),
+    namesUser,
+    budget,
+    onAdoptedClosed(remoteAddress) {
+      budget.endAdopted(remoteAddress);
+      report({ kind: "closed", remoteAddress });
+    },
+  });
+  return { server, security };
+}
+
+async function obey(order: Order, { server, security }: Opened): Promise<void> {
   switch (order.kind) {
-    case "listen":
-      return report(await listen(order, security));
+    case "adopt":
+      return adopt(order);
     case "waiting":
-      return server!.reportWaiting(order.conditions, order.metrics);
+      return server.reportWaiting(order.conditions, order.metrics);
     case "start":
-      return server!.start(
+      return server.start(
         frontOptions(order.plan, relay, { descriptors: serviceDescriptors, log, files: consoleFiles }),
       );
     case "look at files":
       return void security?.lookAtFiles();
     case "outage":
-      return server!.setOutage(order.outage);
+      return server.setOutage(order.outage);
     case "stop":
-      await server?.stop(order.deadlineMs);
-      return report({ kind: "stopped" });
+      return await server.stop(order.deadlineMs);
   }
 }
 
-async function listen(order: Order & { kind: "listen" }, security: Security | undefined): Promise<Report> {
-  try {
-    server = await ClientServer.open({
-      ...order,
-      network: frontNetwork(systemNetwork, order.sharing),
-      security: security && tellingOfChanges(security),
-      namesUser,
-      budget,
-      onConnectionRefused: () => tellConnectionRefused(budget, log),
-    });
-    return { kind: "listening", addresses: server.addresses };
-  } catch (error) {
-    if (!(error instanceof ListenError)) throw error;
-    return { kind: "cannot listen", reason: error.message };
-  }
+function adopt({ connection, position, isNewcomer }: Adoption): void {
+  const { acceptor, tls } = listeners[position];
+  budget.adopt(connection.remoteAddress, isNewcomer);
+  adoptConnection(connection, acceptor, tls);
 }
 
-/**
- * When one front thread finds changed TLS files, it makes all threads read them. If a file breaks later, each thread
- * keeps the last good contents that it has read. A thread that had no handshake in between would otherwise accept a
- * certificate that the others know to be revoked.
- */
-function tellingOfChanges(security: Security): ClientUrls["security"] {
-  return {
-    server(options) {
-      const tls = security.server(options);
-      const telling = <Args extends unknown[], Result>(read: (...args: Args) => Result) => (...args: Args): Result => {
-        if (security.lookAtFiles()) report({ kind: "files changed" });
-        return read(...args);
-      };
-      return {
-        ...tls,
-        settings: telling(tls.settings),
-        publicSettings: tls.publicSettings && telling(tls.publicSettings),
-      };
-    },
-  };
+/** The client connects again, and then reaches a thread that serves. */
+function drop({ connection: { descriptor, remoteAddress } }: Adoption): void {
+  closeSync(descriptor);
+  report({ kind: "closed", remoteAddress });
 }
 
 function report(report: Report): void {

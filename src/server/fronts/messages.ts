@@ -4,41 +4,50 @@
  */
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Tally } from "../../base/tally.ts";
-import type { ClientAddress, ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
+import type { ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
+import type { DetachedConnection } from "../../io/net.ts";
 import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
 import type { CertificateUse, RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 
+export type FrontUrls = Pick<ClientUrls, "urls" | "httpUrls">;
+
 /** The `workerData` of a front thread. */
-export interface FrontSetup {
+export interface FrontSetup extends FrontUrls {
   readonly end: LinkEnd;
+  readonly mirror: SharedArrayBuffer;
   readonly tally: Tally;
-  readonly budget: BudgetSettings;
+  readonly settings: BudgetSettings;
   readonly security: SecurityOptions | undefined;
   /** An integer in shared memory, which counts this thread's reports that the core thread has not read. */
   readonly unreadCount: Int32Array;
 }
 
-/**
- * Who else may listen on a front thread's ports: no other listener ("none"), only the front threads that start after it
- * ("first"), or any process ("any").
- */
-export type PortSharing = "none" | "first" | "any";
-
-export type FrontUrls = Pick<ClientUrls, "urls" | "httpUrls" | "isGrpcApart">;
-
-export type Order =
-  | { readonly kind: "listen"; readonly sharing: PortSharing } & FrontUrls
+/** An order that replaces the previous one of its kind. A thread that starts later gets the last of each. */
+export type StateOrder =
   | { readonly kind: "waiting"; readonly conditions: readonly Condition[]; readonly metrics: string | undefined }
   | { readonly kind: "start"; readonly plan: FrontPlan }
+  | { readonly kind: "outage"; readonly outage: Outage | undefined };
+
+export interface Adoption {
+  readonly kind: "adopt";
+  readonly connection: DetachedConnection;
+  /** The position of the listener that has accepted it: see `ClientUrls.passOn`. */
+  readonly position: number;
+  /** See `Newcomers`. */
+  readonly isNewcomer: boolean;
+}
+
+export type Order =
+  | StateOrder
+  | Adoption
   | { readonly kind: "look at files" }
-  | { readonly kind: "outage"; readonly outage: Outage | undefined }
   | { readonly kind: "stop"; readonly deadlineMs: number };
 
 export type Report =
-  | { readonly kind: "listening"; readonly addresses: readonly ClientAddress[] }
-  | { readonly kind: "cannot listen"; readonly reason: string }
+  | { readonly kind: "cannot serve"; readonly reason: string }
+  | { readonly kind: "closed"; readonly remoteAddress: string }
   | { readonly kind: "stopped" }
   | { readonly kind: "files changed" }
   | { readonly kind: "statistics"; readonly statistics: FrontMetrics }

@@ -4,6 +4,7 @@ import type { FrontMetrics } from "./messages.ts";
 
 /** `relay` is undefined until the thread serves, and `statistics` until the first of its reports, one per second. */
 interface MeasuredFront {
+  readonly connectionCount: number;
   readonly relay: CoreRelay | undefined;
   readonly statistics: FrontMetrics | undefined;
 }
@@ -15,7 +16,7 @@ export function frontMetrics(fronts: readonly MeasuredFront[]): Metric[] {
     gauge(
       "keelson_front_connections",
       "Connections that a front thread serves.",
-      each(({ relay }) => relay?.connectionCount),
+      each(({ connectionCount }) => connectionCount),
     ),
     counter(
       "keelson_front_calls_total",
@@ -42,7 +43,7 @@ export function frontMetrics(fronts: readonly MeasuredFront[]): Metric[] {
     ),
     counter(
       "keelson_front_dropped_log_lines_total",
-      "Lines about refused clients that a front thread dropped, because too many waited for the core thread.",
+      "Lines of the server log that a front thread dropped, because too many waited for the core thread.",
       each(({ statistics }) => statistics?.droppedReportCount),
     ),
   ];

@@ -1,21 +1,19 @@
 /**
- * `--front-threads`: threads that own the client port. Each such "front" runs the usual ClientServer, whose methods
- * (`rpc/relay`) pass calls to the core (main) thread through shared-memory ring buffers. Rare events (start, stop, log
- * lines, statistics) are sent as worker messages.
+ * `--front-threads`: threads that serve client connections. The core (main) thread accepts each connection, and passes
+ * its descriptor to such a "front". That runs the usual ClientServer, whose methods (`rpc/relay`) pass calls back
+ * through shared-memory ring buffers. Rare events (connections, log lines, statistics) are sent as worker messages.
  *
  * Invariants
- * 1. With `--front-threads 0`, no thread starts.
+ * 1. With `--front-threads 0`, no thread starts. With `auto`, none starts for a few connections.
  * 2. A front that fails or exits takes the process with it: its connections would otherwise keep their calls open and
- *    their memory reserved forever.
- * 3. Fronts share their ports with each other, but do not join a port that another process listens on.
- * 4. A stalled front fails the member's health checks. A busy one, or a pause of the process, does not.
- * 5. Fronts end with their member, whose stop waits only a limited time for them. If one stays stalled, the
- *    process exits instead of starting another member.
+ *    their memory reserved forever. One that cannot read the TLS files has served nothing, and is only discarded.
+ * 3. Only the core thread listens, so no other process can join the port, and the limits on connections are exact.
+ * 4. A stalled front loses its connections, gets no new ones, and fails the member's health checks. A busy one, or a
+ *    pause of the process, does not.
+ * 5. Fronts end with their member, whose stop waits only a limited time for them.
  *
- * Read: messages, fronts (the core thread's side), supervisor, front_thread, ports, metrics.
- *
- * The core thread keeps a tenth to two thirds of the work, which limits the gain however many fronts there are. Another
- * front helps once `rate(keelson_front_cpu_seconds_total[1m])` exceeds 0.7 for each, if a core is free.
+ * Read: messages, fronts and front (the core thread's side), supervisor, front_thread, tls_files, metrics.
  */
 export { Fronts } from "./fronts.ts";
 export { frontMetrics } from "./metrics.ts";
+export { tellingOfChanges } from "./tls_files.ts";

@@ -61,6 +61,7 @@ const WATCH_BUFFERED_EVENT_SIZE_MIN = 1000;
  */
 export class EventCache {
   readonly #events = new Map<number, Uint8Array>();
+  readonly #identities = new Map<number, object>();
   #buffer: Uint8Array | undefined = undefined;
   #usedSize = 0;
   /** The deferred copies that write into the buffer. One may still be running after its outbox has dropped it. */
@@ -76,6 +77,12 @@ export class EventCache {
   /** Forgets the cached events before the next revision is published. */
   clear(): void {
     if (this.#events.size > 0) this.#events.clear();
+    if (this.#identities.size > 0) this.#identities.clear();
+  }
+
+  /** Returns an object that stands for an event which is too large to be cached. */
+  identity(row: number, selection: number): object {
+    return identityIn(this.#identities, row * 2 + (selection & SELECT_PREVIOUS));
   }
 
   get(history: WatchedStore, row: number, selection: number): Uint8Array {
@@ -104,6 +111,12 @@ export class EventCache {
     this.#buffer ??= new Uint8Array(WATCH_EVENT_BUFFER_SIZE);
     return this.#buffer.subarray(start, this.#usedSize += size);
   }
+}
+
+function identityIn(identities: Map<number, object>, name: number): object {
+  let identity = identities.get(name);
+  if (identity === undefined) identities.set(name, identity = {});
+  return identity;
 }
 
 /** Events counted by kind, with their encoded sizes and what prev_kv adds to them. */
@@ -183,6 +196,7 @@ export class Batch extends EventSums {
   #otherBlocks: (Block | undefined)[] | undefined = undefined;
   // The start of each revision but the first. The list is built when a watcher first needs it.
   #marks: BatchPosition[] | undefined = undefined;
+  #identities: Map<number, object> | undefined = undefined;
 
   constructor(history: WatchedStore, countsPrevious: boolean) {
     super();
@@ -248,6 +262,12 @@ export class Batch extends EventSums {
 
   rows(mark: BatchPosition | undefined): RowReader {
     return new RowReader(this.#rows, mark === undefined ? 0 : mark.start);
+  }
+
+  /** Returns the same object for all watchers that get the same events, as `block` would. */
+  identity(selection: number, mark: BatchPosition | undefined, cache: EventCache | undefined): object {
+    if (cache !== undefined && this.putCount + this.deleteCount === 1) return cache.identity(this.#rows[0], selection);
+    return identityIn(this.#identities ??= new Map(), (mark?.start ?? 0) * SELECTION_COUNT + selection);
   }
 
   /** Whether the selected events can be encoded without a read. */

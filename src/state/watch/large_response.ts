@@ -1,5 +1,13 @@
 import { CompactedError, VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "../mvcc/mod.ts";
-import { type Batch, type BatchPosition, isSelected, previousRow, selectedSize, writeSelected } from "./batch.ts";
+import {
+  type Batch,
+  type BatchPosition,
+  type EventCache,
+  isSelected,
+  previousRow,
+  selectedSize,
+  writeSelected,
+} from "./batch.ts";
 import { eventSpans, type Span, spanOf } from "./event.ts";
 import type { WatchedStore } from "./watched_store.ts";
 import { FRAGMENT_MARK_SIZE, watchIdSize, writeFragmentMark, writeWatchId } from "./response.ts";
@@ -21,12 +29,23 @@ export interface Recipient {
   readonly isSuspended: boolean;
 }
 
+/** The events of a message, which the messages of other watchers may have too. */
+export interface EncodedEvents {
+  /** Events with the same identity and size have the same bytes. */
+  readonly identity: object;
+  readonly size: number;
+  /** Returns false if a value is not in memory. */
+  tryCopyTo(target: Uint8Array): boolean;
+}
+
 /** A message that is produced while it is sent, so that it is never whole in memory. */
 export interface WatchBody {
   /** Exact size of the message in bytes. */
   readonly size: number;
   /** Bytes before the first event. */
   readonly headSize: number;
+  /** The bytes after the head. A fragment has none. */
+  readonly tail?: EncodedEvents;
   /**
    * After this message the watcher has every event up to this revision, and no later one. 0: it ends inside a revision.
    */
@@ -53,6 +72,7 @@ export class LargeResponse {
   /** Size of the encoded events. */
   readonly size: number;
   readonly eventCount: number;
+  readonly #identity: object;
   readonly #history: WatchedStore;
   readonly #firstMain: number;
   readonly #lastMain: number;
@@ -72,7 +92,9 @@ export class LargeResponse {
     batch: Batch,
     mark: BatchPosition | undefined,
     revision: number,
+    cache: EventCache | undefined,
   ) {
+    this.#identity = batch.identity(recipient.selection, mark, cache);
     this.#recipient = recipient;
     this.revision = revision;
     this.size = batch.size(recipient.selection, mark);
@@ -174,6 +196,9 @@ export class LargeResponse {
       size,
       headSize: head.length,
       completeRevision,
+      tail: count < this.eventCount
+        ? undefined
+        : { identity: this.#identity, size: this.size, tryCopyTo: (target) => this.#tryCopy(first.copy(), target) },
       read: (target) => {
         let at = 0;
         while (at < target.length) {
@@ -220,6 +245,19 @@ export class LargeResponse {
         left = 0;
       },
     };
+  }
+
+  #tryCopy(rows: RowReader, target: Uint8Array): boolean {
+    const { selection } = this.#recipient;
+    const history = this.#history;
+    if (!this.checkIntact()) return false;
+    for (let at = 0; at < target.length; rows.next()) {
+      const row = rows.row!;
+      if (!isSelected(history, row, selection)) continue;
+      if (!history.isInMemory(row) || !history.isInMemory(previousRow(history, row, selection))) return false;
+      at = writeSelected(history, row, selection, target, at);
+    }
+    return true;
   }
 
   /** Loads the values of the next events, `countMax` at most, and returns how many events that is. */

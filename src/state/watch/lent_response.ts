@@ -4,7 +4,7 @@
  */
 
 import type { Block } from "./batch.ts";
-import type { WatchBody } from "./large_response.ts";
+import type { EncodedEvents, WatchBody } from "./large_response.ts";
 import { watchIdSize, writeWatchId } from "./response.ts";
 
 /** The bytes that a lent response is charged for the objects that it takes in the transport. */
@@ -26,6 +26,7 @@ export class LentBlock implements WatchBody {
   readonly size: number;
   readonly headSize: number;
   readonly completeRevision: number;
+  readonly tail: EncodedEvents;
   readonly close: () => void;
   readonly #head: Uint8Array;
   readonly #events: Uint8Array;
@@ -40,6 +41,14 @@ export class LentBlock implements WatchBody {
     this.size = this.headSize + events.length;
     this.completeRevision = lastRevision;
     this.close = close;
+    this.tail = {
+      identity: events,
+      size: events.length,
+      tryCopyTo(target) {
+        target.set(events);
+        return true;
+      },
+    };
   }
 
   read(target: Uint8Array): number {

@@ -225,6 +225,12 @@ export class Outbox<R extends Recipient> {
     return this.#recipients.peek();
   }
 
+  /** The bytes of the oldest response's events if they are already encoded, and otherwise 0. */
+  get nextBlockSize(): number {
+    const item = this.#items.peek();
+    return item instanceof Block ? item.events.length : 0;
+  }
+
   get isFull(): boolean {
     return this.#size >= this.#sizeMax;
   }

@@ -99,7 +99,7 @@ export class Registry {
     const isLarge = batch.size(selection, mark) > WATCH_BLOCK_SIZE_MAX ||
       (this.history.loadedSize > WATCH_LOADED_SIZE_MAX && !batch.isInMemory(this.history, selection));
     const response = isLarge
-      ? new LargeResponse(this.history, watcher, batch, mark, revision)
+      ? new LargeResponse(this.history, watcher, batch, mark, revision, cache)
       : batch.block(this.history, selection, mark, revision, cache);
     client.outbox.push(response, watcher);
     return true;

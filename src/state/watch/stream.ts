@@ -83,6 +83,11 @@ export class WatchStream {
     return this.#client.outbox.size;
   }
 
+  /** See `Outbox.nextBlockSize`. */
+  get nextBlockSize(): number {
+    return this.#client.outbox.nextBlockSize;
+  }
+
   /** Whether the outbox is over its limit. The owner then stops reading requests, since each would queue a response. */
   get isFull(): boolean {
     return this.#client.outbox.isFull;

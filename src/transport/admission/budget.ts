@@ -28,7 +28,7 @@
  * still apply to it. All guests (unauthenticated callers) together form one tenant: see guests.ts.
  *
  * With front threads each thread has a Budget, and a connection has one BudgetShare on its front thread and one on the
- * core thread. Bytes and connections are summed across threads in a `Tally`. Calls and request rates are limited by the
+ * core thread. Bytes are summed across threads in a `Tally`. Connections, calls and request rates are limited by the
  * core thread, which sees them all.
  */
 import { assert } from "../../base/assert.ts";

@@ -17,6 +17,8 @@ export class ClientAccount {
   readonly isOfUser: boolean;
   /** The number of open connections. */
   readonly connections: Amount;
+  /** The connections that this thread serves, but that the core thread has accepted and counts in `connections`. */
+  adoptedCount = 0;
   /** The number of open `BudgetShare`s that are charged to this account. */
   shareCount = 0;
   /** The number of open connections on which this client has made a call. `clientConnectionsMax` limits it. */
@@ -51,7 +53,7 @@ export class ClientAccount {
   /** A tenant's CPU time accounts, one for each client. See `timeWithin`. */
   clientTimes: WeakMap<ClientAccount, TimeAccount> | undefined = undefined;
 
-  constructor(kind: AccountKind, name: string, tally: Tally | undefined) {
+  constructor(kind: AccountKind, name: string, tally: Tally) {
     this.name = name;
     this.isOfGuests = kind === "guests";
     this.isOfUser = kind === "user";
@@ -67,7 +69,7 @@ export class ClientAccount {
 
   get isUnused(): boolean {
     return this.connections.own + this.shareCount + this.usedConnectionCount + this.callCount === 0 &&
-      this.allowance.own + this.shared.own === 0;
+      this.adoptedCount === 0 && this.allowance.own + this.shared.own === 0;
   }
 }
 
@@ -80,9 +82,9 @@ export class ClientAccounts {
   /** The number of accounts at which `prune` next removes the idle ones. */
   #prunedAt = ACCOUNTS_PRUNED_AT_MIN;
   readonly #kind: AccountKind;
-  readonly #tally: Tally | undefined;
+  readonly #tally: Tally;
 
-  constructor(kind: AccountKind, tally: Tally | undefined) {
+  constructor(kind: AccountKind, tally: Tally) {
     this.#kind = kind;
     this.#tally = tally;
   }

@@ -26,11 +26,11 @@ export class Newcomers {
   readonly count: Amount;
   /** The CPU time account for the TLS handshakes of all newcomers that may be browsers. */
   readonly time = new TimeAccount();
-  readonly #tally: Tally | undefined;
+  readonly #tally: Tally;
   readonly #remoteAddresses = new Set<string>();
   readonly #userAddresses = new Set<string>();
 
-  constructor(tally: Tally | undefined) {
+  constructor(tally: Tally) {
     this.#tally = tally;
     this.count = new Amount(tally, "newcomers", 1);
   }
@@ -50,7 +50,7 @@ export class Newcomers {
   }
 
   hasUserAt(address: string): boolean {
-    return this.#tally === undefined ? this.#userAddresses.has(address) : this.#markOf(address).used > 0;
+    return this.#markOf(address).used > 0;
   }
 
   noteUserAt(address: string): void {
@@ -64,7 +64,7 @@ export class Newcomers {
 
   /**
    * Returns the cross-thread counter that is nonzero if a user has called from `address`. Front threads need it,
-   * because they accept connections but do not authenticate callers.
+   * because they make TLS handshakes but do not authenticate callers.
    */
   #markOf(address: string): Amount {
     return new Amount(this.#tally, `users at ${address}`, 1);

@@ -29,7 +29,7 @@ import { RateMeter } from "./rate_meter.ts";
 import { SparePool } from "./spare_pool.ts";
 import { STALL_MS } from "./stall.ts";
 import { WaitQueue } from "./wait_queue.ts";
-import { Amount, COUNTERS, STAGES, type Tally } from "../../base/tally.ts";
+import { Amount, COUNTERS, newTally, STAGES, type Tally, UNPUBLISHED } from "../../base/tally.ts";
 
 /** Bytes that all connections of a server may have buffered. */
 export const RPC_BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
@@ -158,8 +158,8 @@ export class Pools {
   readonly #tenants: ClientAccounts;
   #peak = 0;
 
-  constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}, tally?: Tally) {
-    this.#counters = tally?.counters ?? new BigInt64Array(COUNTERS.length);
+  constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}, tally: Tally = newTally(0)) {
+    this.#counters = tally.counters;
     this.#addresses = new ClientAccounts("address", tally);
     this.#guestAddresses = new ClientAccounts("guests", tally);
     this.#users = new ClientAccounts("user", tally);
@@ -181,7 +181,7 @@ export class Pools {
       this.limits;
     this.connections = new Pool(connectionsMax, tally, "connections", 1);
     this.newcomers = new Newcomers(tally);
-    this.calls = new Pool(callsMax, undefined, "open calls", 1);
+    this.calls = new Pool(callsMax, tally, "calls", UNPUBLISHED);
     this.limitsRequests = Math.min(requestsMax, clientRequestsMax) < Infinity;
     this.limitsCalls = this.limitsRequests || Math.min(callsMax, clientConnectionsMax, clientCallsMax) < Infinity;
   }
@@ -314,10 +314,10 @@ export class Pools {
     }
     const address = this.#addresses.get(clientAddress(remoteAddress));
     const { connections } = this;
-    // Count the connection before checking the limit. Otherwise two threads could both take the last slot.
+    const isAdmitted = mayConnect(address.connections.used, connections.limit - connections.used);
     address.connections.add(1);
     connections.add(1);
-    if (mayConnect(address.connections.used - 1, connections.limit - connections.used + 1)) return true;
+    if (isAdmitted) return true;
     this.noteRefusal("connections");
     this.disconnect(remoteAddress);
     return false;
@@ -327,6 +327,19 @@ export class Pools {
     const address = this.#addresses.get(clientAddress(remoteAddress));
     address.connections.add(-1);
     this.connections.add(-1);
+    this.newcomers.delete(remoteAddress);
+    this.#addresses.forgetIfUnused(address);
+  }
+
+  /** On a front thread, notes a connection until `endAdopted`. The core thread has counted it with `tryConnect`. */
+  adopt(remoteAddress: string, isNewcomer: boolean): void {
+    this.address(remoteAddress).adoptedCount++;
+    if (isNewcomer) this.newcomers.add(remoteAddress);
+  }
+
+  endAdopted(remoteAddress: string): void {
+    const address = this.address(remoteAddress);
+    address.adoptedCount--;
     this.newcomers.delete(remoteAddress);
     this.#addresses.forgetIfUnused(address);
   }

@@ -79,7 +79,7 @@ export class SparePool {
   #nowMs = 0;
   #isTrimDue = false;
 
-  constructor(kind: "unsent" | "unread", pools: Pools, tally: Tally | undefined) {
+  constructor(kind: "unsent" | "unread", pools: Pools, tally: Tally) {
     this.#kind = kind;
     this.#pools = pools;
     this.size = new Amount(tally, kind, TALLY_UNIT_SIZE);

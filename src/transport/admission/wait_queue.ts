@@ -40,7 +40,7 @@ export class WaitQueue {
   #seenOverdraftCount = 0;
   #movedMs = Infinity;
 
-  constructor(stage: typeof STAGES[number], tally: Tally | undefined) {
+  constructor(stage: typeof STAGES[number], tally: Tally) {
     this.count = new Amount(tally, `waiters${stage}`, 1);
     this.#overdraftCount = new Amount(tally, `overdrawn${stage}`, 1);
   }

@@ -121,8 +121,7 @@ export class Security {
     onRefused?: (refused: RefusedHandshake) => void,
   ): Promise<Security> {
     const derived = options.secret && await SecretCredentials.open(options.secret, endpoint, log);
-    const secret = derived && { ...options.secret!, inUse: derived.current.secrets };
-    return new Security({ ...options, secret }, log, endpoint, onRefused, derived);
+    return new Security(options, log, endpoint, onRefused, derived);
   }
 
   /** Reads every file, and throws if one is unusable. The message has Go's wording if Go has the same error. */
@@ -253,6 +252,12 @@ export class Security {
       ...secret ? [secret] : [],
       ...brokenFileConditions([this.#server, this.#client, this.#caBundle, this.#revoked]),
     ];
+  }
+
+  /** The options with which another thread opens an equal configuration. They have the secrets that are in use now. */
+  get currentOptions(): SecurityOptions {
+    const secret = this.#derived && { ...this.options.secret!, inUse: this.#derived.current.secrets };
+    return { ...this.options, secret };
   }
 
   /** Stops renewing the certificate from a secret. */

@@ -2,12 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  etcdQuotaConditions,
-  frontConditions,
-  memoryConditions,
-  rewriteConditions,
-} from "../../../src/cli/health/sizing.ts";
+import { etcdQuotaConditions, memoryConditions, rewriteConditions } from "../../../src/cli/health/sizing.ts";
 import { LINUX } from "../../runner/requirement.ts";
 import { testWith } from "../../runner/test_with.ts";
 
@@ -26,7 +21,7 @@ test("doctor says how much memory the data needs now and at the quota", () => {
 test("front threads count towards the memory that a member needs", () => {
   const fronts = Array.from({ length: 8 }, (_, i) => `keelson_front_connections{front="${i}"} 0\n`).join("");
   expect(memoryConditions(page("3.3e+09", "1e+09", "2e+09") + fronts)).toMatchObject([
-    { code: "MEMORY_TOO_SMALL", text: expect.stringMatching(/2\.9 GB of memory.* 3\.5 GB at its quota/) },
+    { code: "MEMORY_TOO_SMALL", text: expect.stringMatching(/3\.0 GB of memory.* 3\.6 GB at its quota/) },
   ]);
 });
 
@@ -75,18 +70,4 @@ test("it names the quota that etcd would need once the data takes more than thre
   expect(etcdQuotaConditions("etcd_server_quota_backend_bytes 1\netcd_mvcc_db_total_size_in_bytes 2\n")).toEqual(
     [],
   );
-});
-
-test("front threads are advised only in a cluster with many connections, to a member that could have them and has none", () => {
-  const pageOf = (threads: number, connections: number) =>
-    `keelson_front_threads_auto ${threads}\nkeelson_client_connections ${connections}\n`;
-  const adviceFor = (...pages: string[]) => frontConditions(pages[0], pages);
-  expect(adviceFor(pageOf(3, 100), "", pageOf(0, 450))).toMatchObject([{ text: expect.stringContaining("550 conn") }]);
-  expect(adviceFor(pageOf(3, 500))).toMatchObject([
-    { code: "FRONT_THREADS_UNUSED", text: expect.stringMatching(/500 connections.* 3 front threads/) },
-  ]);
-  expect(adviceFor(pageOf(3, 499))).toEqual([]);
-  expect(adviceFor(pageOf(0, 5000))).toEqual([]);
-  expect(adviceFor(`${pageOf(3, 5000)}keelson_front_connections{front="0"} 5000\n`)).toEqual([]);
-  expect(adviceFor("keelson_client_connections 5000\n")).toEqual([]);
 });

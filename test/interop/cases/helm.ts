@@ -89,6 +89,8 @@ async function expectValuesToApply(release: Release): Promise<void> {
   ok(JSON.stringify(spec).includes('"--auth-guest-role=guest"'), "the guest role");
   ok(JSON.stringify(spec).includes('"--front-threads=auto"'), "front threads");
   ok(/KEELSON_FRONT_THREADS_AUTO_BYTES[^}]*requests\.memory/.test(JSON.stringify(spec)), "auto follows the request");
+  const without = await statefulSetOf(release, { frontThreads: 0 });
+  ok(JSON.stringify(without).includes('"--front-threads=0"'), "no front threads");
   const limited = await statefulSetOf(release, { frontThreads: "auto", resources: { limits: { memory: "4Gi" } } });
   ok(!JSON.stringify(limited).includes("KEELSON_FRONT_THREADS_AUTO_BYTES"), "auto follows a limit instead");
   strictEqual(metadata.labels.team, "a");

@@ -13,8 +13,8 @@ import { buildVariant } from "../../runner/mod.ts";
 import { type Case, check, type Context } from "../context.ts";
 
 const WITH_FRONTS = ["env", "ETCD_FRONT_THREADS=2"];
-/** The chance that all these connections reach the same one of two front threads is one in a billion. */
-const CONNECTIONS = 31;
+const CONNECTIONS = 4;
+const CLOSING_MS = 500;
 const END_MS_MAX = 20_000;
 /** Longer than a thread may be silent. */
 const PAUSE_MS = 12_000;
@@ -51,11 +51,16 @@ async function shareEverything(context: Context): Promise<number[]> {
   await server.start();
 
   const statuses: number[] = [];
+  const idle: Client[] = [];
   for (let i = 0; i < CONNECTIONS; i++) {
-    const headers = { "content-type": "application/json", "idempotency-key": "once", connection: "close" };
+    const headers = { "content-type": "application/json", "idempotency-key": "once" };
     const request = { method: "POST", headers, body: '{"key":"YQ=="}', keepalive: false };
+    // A new connection goes to the thread with the fewest, so each that stays open sends the next request to the other.
     statuses.push((await fetch(`http://127.0.0.1:${port}/etcdserverpb.KV/Put`, request)).status);
+    idle.push(await Client.open(port));
   }
+  for (const client of idle) client.close();
+  await delay(CLOSING_MS);
   check(statuses.lastIndexOf(200) === 0, `a repeated request was answered ${statuses.join(", ")}`);
 
   let servedCount = 0;
@@ -69,9 +74,9 @@ async function shareEverything(context: Context): Promise<number[]> {
   check(servedCount === 40, `one address got ${servedCount} of 60 connections, not two thirds`);
   const metrics = await (await fetch("http://localhost/metrics", { unix })).text();
   const served = [...metrics.matchAll(/^keelson_front_connections\S+ (\d+)$/gm)].map(([, count]) => Number(count));
-  check(served[0] > 1 && served[1] > 0 && served[0] + served[1] === 41, `the fronts count ${served.join(" and ")}`);
+  check(served[0] > 1 && served[1] > 0 && served[0] + served[1] === 40, `the fronts count ${served.join(" and ")}`);
 
-  const second = context.server({ port, wrapper: WITH_FRONTS });
+  const second = context.server({ port, wrapper: WITH_FRONTS, flags: ["--socket-reuse-port"] });
   second.spawn();
   const { code } = await within(END_MS_MAX, second.end);
   check(code === 1 && /address already in use/.test(second.lastLogLine()), `a second member: ${second.lastLogLine()}`);
@@ -81,11 +86,11 @@ async function shareEverything(context: Context): Promise<number[]> {
 /** The member has the limits of this process. */
 async function chooseCount(context: Context): Promise<void> {
   const port = context.takePort();
-  const expected = autoFrontCount();
+  const expected = autoFrontCount({ frontThreadsAutoBytes: 0, memoryMlock: false });
   await context.server({ port, wrapper: ["env", "ETCD_FRONT_THREADS=auto"] }).start();
   const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
   const count = metrics.match(/^keelson_front_connections/gm)?.length ?? 0;
-  check(count === expected, `auto started ${count} front threads, not ${expected}`);
+  check(count === 0, `auto started ${count} front threads for one connection`);
   check(metrics.includes(`\nkeelson_front_threads_auto ${expected}\n`), "the metric differs from what auto chose");
 }
 
@@ -133,8 +138,9 @@ async function superviseStall(context: Context, faulty: string): Promise<void> {
   };
   const stall = async () => {
     writeFileSync(trigger, "");
-    void fetch(`http://127.0.0.1:${port}/version`, { keepalive: false }).catch(() => {});
+    const hanging = fetch(`http://127.0.0.1:${port}/version`, { keepalive: false }).then(() => "served", () => "ended");
     await expectProbes(503);
+    check(await within(END_MS_MAX, hanging) === "ended", "a stalled thread served its connection");
   };
   await server.start();
   server.signal("SIGSTOP");

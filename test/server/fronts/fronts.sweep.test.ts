@@ -1,33 +1,106 @@
-import { test } from "bun:test";
-import { readdirSync, readFileSync } from "node:fs";
+/** Real front threads behind a client port, as `auto` starts them on a large machine. */
+
+import { expect, test } from "bun:test";
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { newTally } from "../../../src/base/tally.ts";
 import { makeConfig, parseArguments, Settings } from "../../../src/config/mod.ts";
+import { ClientServer } from "../../../src/http/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
+import { systemNetwork } from "../../../src/io/system/mod.ts";
+import type { ProcessLogger } from "../../../src/observability/log/mod.ts";
+import type { Sample } from "../../../src/observability/prometheus/mod.ts";
 import { Fronts } from "../../../src/server/fronts/mod.ts";
-import { freePorts } from "../../harness/free_ports.ts";
+import { openSecurity } from "../../../src/server/security.ts";
+import { Budget } from "../../../src/transport/admission/mod.ts";
+import type { Security } from "../../../src/transport/tls/mod.ts";
+import { Authority } from "../../harness/certificates.ts";
 import { until } from "../../harness/until.ts";
 
-function open(port: number): Promise<Fronts> {
-  const settings = new Settings();
-  const url = `http://127.0.0.1:${port}`;
-  parseArguments([`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`], settings);
-  const { listenClientUrls: urls, budget } = makeConfig(settings);
-  const unused = { httpUrls: [], security: undefined, onHandshakeRefused: undefined };
-  return Fronts.open({ ...unused, urls, budget, count: 2, sharesPorts: false, log: silentLogger });
+const urlFlags = (
+  scheme: string,
+) => [`--listen-client-urls=${scheme}://127.0.0.1:0`, `--advertise-client-urls=${scheme}://127.0.0.1:1`];
+
+async function open(countMax: number, security?: Security) {
+  const flags = new Settings();
+  parseArguments(urlFlags("http"), flags);
+  const { listenClientUrls: urls, budget: settings } = makeConfig(flags);
+  const tally = newTally(1);
+  const budget = new Budget(settings.bytesMax, settings.limits, tally);
+  const common = { urls, httpUrls: [], budget };
+  const unused = { log: silentLogger, onHandshakeRefused: undefined };
+  const fronts = new Fronts({ ...common, ...unused, settings, tally, security, countMax, isOnDemand: true });
+  const server = await ClientServer.open({ ...common, network: systemNetwork, passOn: fronts.tryTake.bind(fronts) });
+  const port = Number(server.addresses[0].address.split(":")[1]);
+  const sockets: Socket[] = [];
+  return {
+    fronts,
+    budget,
+    sockets,
+    /** Opens connections until there are `count`, and returns how many each thread has. */
+    async growTo(count: number): Promise<number[]> {
+      while (sockets.length < count) sockets.push(connect(port, "127.0.0.1").on("error", () => {}).resume());
+      await until(() => budget.connections.used === count, `${count} connections`);
+      const [connections] = fronts.metrics();
+      return (connections?.value as Sample[] | undefined)?.map(({ value }) => value) ?? [];
+    },
+    async [Symbol.asyncDispose]() {
+      for (const socket of sockets) socket.destroy();
+      await Promise.all([server.stop(10_000), fronts.stop(10_000)]);
+      await fronts.terminate();
+      await untilThreadCount(0);
+    },
+  };
+}
+
+async function tlsFiles() {
+  const directory = mkdtempSync(join(tmpdir(), "keelson-fronts-"));
+  const [certificate, key] = [join(directory, "server.crt"), join(directory, "server.key")];
+  const server = await (await Authority.create("a CA")).issue("server", { names: ["127.0.0.1"] });
+  writeFileSync(certificate, server.certificate);
+  writeFileSync(key, server.key);
+  const flags = new Settings();
+  parseArguments([`--cert-file=${certificate}`, `--key-file=${key}`, ...urlFlags("https")], flags);
+  const { client: security } = await openSecurity(makeConfig(flags), silentLogger as ProcessLogger, undefined);
+  return { key, security: security!, [Symbol.dispose]: () => rmSync(directory, { recursive: true }) };
 }
 
 /** A thread may end between the listing and the read. */
 function untilThreadCount(count: number): Promise<boolean> {
   const isFront = (id: string) => readFileSync(`/proc/self/task/${id}/comm`, "utf8").startsWith("front ");
   const hasCount = () => readdirSync("/proc/self/task").filter(isFront).length === count;
-  return until(hasCount, `${count} front threads`, { retriesErrors: true, timeoutMs: 10_000 });
+  return until(hasCount, `${count} front threads`, { retriesErrors: true, timeoutMs: 30_000 });
 }
 
-test("threads end with their member, or before the next one starts on their port", async () => {
-  const [port] = await freePorts(1);
-  await (await open(port)).stop(0);
-  const next = await open(port);
+test("threads start as connections arrive, share them, and end with their member", async () => {
+  await using port = await open(2);
+  expect([await port.growTo(2), await port.growTo(6), await port.growTo(7)]).toEqual([[], [4], [4, 1]]);
+  expect(await port.growTo(22)).toEqual([10, 10]);
   await untilThreadCount(2);
-  await next.stop(10_000);
-  await next.terminate();
-  await untilThreadCount(0);
-});
+  for (const socket of port.sockets.splice(0)) socket.destroy();
+  expect(await port.growTo(0)).toEqual([0, 0]);
+  expect([await port.growTo(2), port.budget.accountCount]).toEqual([[0, 0], 1]);
+}, 60_000);
+
+test("no thread starts while a TLS file is missing, and the main thread serves", async () => {
+  using files = await tlsFiles();
+  await using port = await open(2, files.security);
+  renameSync(files.key, `${files.key}.away`);
+  expect(await port.growTo(4)).toEqual([]);
+  renameSync(`${files.key}.away`, files.key);
+  expect(await port.growTo(5)).toEqual([1]);
+}, 60_000);
+
+test("a thread that cannot read the TLS files ends its connection, and not the process", async () => {
+  using files = await tlsFiles();
+  const { currentOptions } = files.security;
+  Object.defineProperty(files.security, "currentOptions", { value: { ...currentOptions, keyFile: `${files.key}.no` } });
+  await using port = await open(2, files.security);
+  await port.growTo(3);
+  await until(() => port.sockets.some(({ readableEnded }) => readableEnded), "the end of a connection");
+  port.sockets.splice(port.sockets.findIndex(({ readableEnded }) => readableEnded), 1);
+  await until(() => port.budget.connections.used === 2, "the count of connections");
+  expect(await port.growTo(4)).toEqual([]);
+}, 60_000);

@@ -10,6 +10,9 @@ import type { Random } from "./random.ts";
 const RING_SIZES = [256, 512, 4096];
 const CONNECTIONS = 3;
 
+/** A few events fill it, so that watchers often have to fetch theirs. */
+const MIRROR_HALF_SIZE = 2048;
+
 export interface SimulatedFront {
   readonly methods: readonly Method[];
   /** The share of any of its connections. */
@@ -27,7 +30,13 @@ export function startFront(
     for (; fullCount < relay.link.fullCount; fullCount++) coverage.count("fronts: full rings");
     time.run(random.between(0, isLate ? 30 : 0.2), wake);
   });
-  const relay = relayTo(methods, { clock: time, budget, ringSize: random.pick(RING_SIZES), waker });
+  const relay = relayTo(methods, {
+    clock: time,
+    budget,
+    ringSize: random.pick(RING_SIZES),
+    mirrorHalfSize: MIRROR_HALF_SIZE,
+    waker,
+  });
   // These clients have no socket, and each waits for its answer before it asks again.
   const client = { remoteAddress: "clients", hold() {}, release() {} };
   const lanes = Array.from({ length: CONNECTIONS }, () => relay.connect(client, budget.share(client.remoteAddress)));

@@ -225,8 +225,8 @@ true
 {{- with .Values.guestRole }}
 - {{ printf "--auth-guest-role=%s" . | quote }}
 {{- end }}
-{{- with .Values.frontThreads }}
-- --front-threads={{ . }}
+{{- if not (kindIs "invalid" .Values.frontThreads) }}
+- --front-threads={{ .Values.frontThreads }}
 {{- end }}
 {{- if .Values.httpKeys }}
 - --http-keys

@@ -1,6 +1,6 @@
 /**
  * The parts of the HTTP application that exist once per process: health and metrics, idempotency keys, failed
- * logins and the check of callers. Front threads reach them on the core thread (see `relayed`). If each thread had its
+ * logins and the check of callers. A member's threads reach them as methods (see `relayed`). If each thread had its
  * own, a client could evade their checks by opening a new connection.
  */
 import { create, type DescMethod, fromBinary, toBinary } from "@bufbuild/protobuf";

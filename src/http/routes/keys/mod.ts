@@ -17,10 +17,9 @@
  *    key's TTL is exempt, like any lease keep-alive.
  *
  * Known limits: a URL above 16 KiB gets 414, as does a page's `next` after a key of several KiB. A serializable page
- * gets 400 from a member that lacks its revision. A PUT without `ttl` leaves the key's earlier lease to expire. A front
- * thread cancels all calls of a closed connection, so a PUT whose client leaves may then leave an unused lease, until
- * its TTL ends. A member that stops aborts a watch after the event `interrupted`, because some libraries reconnect only
- * after an error. Chromium on HTTP/2 may then drop that event.
+ * gets 400 from a member that lacks its revision. A PUT without `ttl` leaves the key's earlier lease to expire. A member
+ * that stops aborts a watch after the event `interrupted`, because some libraries reconnect only after an error.
+ * Chromium on HTTP/2 may then drop that event.
  *
  * Absent on purpose: transactions, deletes by prefix, and any credential that a browser sends by itself.
  *

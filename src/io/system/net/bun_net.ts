@@ -11,8 +11,9 @@ import type {
 } from "../../net.ts";
 import { withDialLimit } from "./bun_dial_limit.ts";
 import { loadSocketOptions, setListenerOptions } from "./bun_options.ts";
+import { detach, serve } from "./bun_accepted.ts";
 import { BunStream, HANDLER, NO_OWNER, type SocketOwner } from "./bun_stream.ts";
-import { acceptTls, dialTls } from "./bun_tls.ts";
+import { dialTls } from "./bun_tls.ts";
 import { connectTo, type DialTarget, formatAddress, hostOptions, listenOn, resolveAll } from "./address.ts";
 
 export const bunNetwork: Network = {
@@ -25,12 +26,8 @@ export const bunNetwork: Network = {
         if (!isTaken) {
           socket.data = NO_OWNER;
           socket.terminate();
-        } else if (tls === undefined) {
-          const stream = new BunStream(socket, acceptor, undefined, remoteAddress);
-          socket.data = stream;
-          stream.open();
-        } else {
-          acceptTls(socket, acceptor, tls, remoteAddress);
+        } else if ("path" in at || !acceptor.passOn?.(remoteAddress, () => detach(socket, remoteAddress))) {
+          serve(socket, remoteAddress, acceptor, tls);
         }
       },
     };

@@ -26,6 +26,16 @@ export function setKeepAlive(socket: Pick<Bun.Socket, "setKeepAlive">, keepAlive
   socket.setKeepAlive(true, idleMs + intervalMs * probeCount - RUNTIME_PROBING_MS);
 }
 
+/** Returns another descriptor for a socket, or undefined if the system or its limit allows none. */
+export function duplicate(descriptor: number): number | undefined {
+  const copy = libc?.duplicate?.(descriptor) ?? -1;
+  return copy < 0 ? undefined : copy;
+}
+
+export function shutDown(descriptor: number): void {
+  libc?.shutDown?.(descriptor);
+}
+
 export function hasUnreadInput(socket: object): boolean {
   return libc?.isReadable?.(descriptorOf(socket)) === true;
 }

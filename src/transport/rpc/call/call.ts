@@ -116,6 +116,15 @@ export interface Call {
   onCancel(listener: (cause: RpcError) => void): void;
 }
 
+/** The end of a message that many calls get, such as the events for all watchers of one key. */
+export interface SharedTail {
+  /** Tails with the same identity and size have the same bytes. */
+  readonly identity: object;
+  readonly size: number;
+  /** Fills `target`, which has `size` bytes. Returns false if that would need a read from disk. */
+  tryCopyTo(target: Uint8Array): boolean;
+}
+
 /** A large message produced while the client's flow-control window opens, so that it is never whole in memory. */
 export interface MessageBody {
   /** Exact size of the message in bytes. */
@@ -134,6 +143,8 @@ export interface MessageBody {
    * has this method. Such a body holds no memory that other calls wait for, so its client may pause while reading it.
    */
   rewind?(): void;
+  /** Only a body that can be rewound has one. The bytes before it can be read without waiting. */
+  readonly tail?: SharedTail;
   /** Called exactly once, when everything was read or the call ended early: releases pins and budgets. */
   close(): void;
 }
@@ -169,6 +180,8 @@ export interface StreamCall extends Call {
    * Call this before building a message. If it returns true, the message would only be queued, so wait for `onDrain`.
    */
   deferIfCrowded?(): boolean;
+  /** A message of at least this size costs less as a body with a `tail` than through `send`. Default: no message does. */
+  readonly sharedSizeMin?: number;
   /** Sets the listener that runs when the handler may send again, after a full send queue has made it wait. */
   onDrain(listener: () => void): void;
   /** Bytes accepted by `send` and not yet handed to the connection. */

@@ -64,6 +64,10 @@ export class ForwardedUnaryCall extends ForwardedCall<UnaryCall> implements Unar
 }
 
 export class ForwardedStreamCall extends ForwardedCall<StreamCall> implements StreamCall {
+  get sharedSizeMin(): number | undefined {
+    return this.target.sharedSizeMin;
+  }
+
   get queuedSize(): number {
     return this.target.queuedSize;
   }

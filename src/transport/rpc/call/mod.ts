@@ -17,6 +17,7 @@ export {
   PROXY_METADATA,
   type RequestPart,
   RpcError,
+  type SharedTail,
   type StreamCall,
   TIMEOUT_UNIT_MS,
   type UnaryCall,

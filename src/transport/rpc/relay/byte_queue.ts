@@ -1,19 +1,39 @@
 import type { BudgetShare } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 
-const EMPTY_VIEW: DataView = new DataView(EMPTY_BYTES.buffer);
+/** An array with its view. Creating the view moves the array's bytes, and costs several times as much as the array. */
+interface Storage {
+  readonly bytes: Uint8Array;
+  readonly view: DataView;
+}
+
+/** Under load most lanes keep a few records for a moment in every turn, so storage of this size is reused. */
+const SMALL_SIZE = 4096;
+const SPARE_COUNT_MAX = 128;
+
+const NO_STORAGE: Storage = storageOf(EMPTY_BYTES);
+const spares: Storage[] = [];
+
+function storageOf(bytes: Uint8Array): Storage {
+  return { bytes, view: new DataView(bytes.buffer) };
+}
+
+function newStorage(size: number): Storage {
+  return size <= SMALL_SIZE ? spares.pop() ?? storageOf(new Uint8Array(SMALL_SIZE)) : storageOf(new Uint8Array(size));
+}
 
 /**
  * A FIFO of bytes, `bytes[start, end)`. Its buffer is charged to the client's share of the memory budget, and is freed
  * when the queue is empty.
  */
 export class ByteQueue {
-  bytes = EMPTY_BYTES;
-  view = EMPTY_VIEW;
+  bytes: Uint8Array = NO_STORAGE.bytes;
+  view: DataView = NO_STORAGE.view;
   start = 0;
   end = 0;
   readonly #share: BudgetShare;
   readonly #uncountedSizeMin: number;
+  #storage: Storage = NO_STORAGE;
   #countedSize = 0;
 
   /**
@@ -44,11 +64,13 @@ export class ByteQueue {
   claim(size: number): number {
     if (this.end + size > this.bytes.length) {
       const kept = this.bytes.subarray(this.start, this.end);
-      this.#replace(new Uint8Array(kept.length + Math.max(size, kept.length)), kept.length);
-      this.bytes.set(kept);
-      this.#count(kept.length + size < this.#uncountedSizeMin ? this.bytes.length : 0);
+      const storage = newStorage(kept.length + Math.max(size, kept.length));
+      storage.bytes.set(kept);
+      this.#replace(storage, kept.length);
+      this.#count(Math.min(this.bytes.length, this.#uncountedSizeMin));
     }
     this.end += size;
+    if (this.size >= this.#uncountedSizeMin && this.#countedSize > 0) this.#count(0);
     return this.end - size;
   }
 
@@ -56,7 +78,7 @@ export class ByteQueue {
   drop(size: number): void {
     this.start += size;
     if (this.size > 0 || this.bytes === EMPTY_BYTES) return;
-    this.#replace(EMPTY_BYTES, 0);
+    this.#replace(NO_STORAGE, 0);
     this.#count(0);
   }
 
@@ -66,9 +88,11 @@ export class ByteQueue {
     this.#countedSize = size;
   }
 
-  #replace(bytes: Uint8Array, size: number): void {
-    this.bytes = bytes;
-    this.view = bytes === EMPTY_BYTES ? EMPTY_VIEW : new DataView(bytes.buffer);
+  #replace(storage: Storage, size: number): void {
+    if (this.bytes.length === SMALL_SIZE && spares.length < SPARE_COUNT_MAX) spares.push(this.#storage);
+    this.#storage = storage;
+    this.bytes = storage.bytes;
+    this.view = storage.view;
     this.start = 0;
     this.end = size;
   }

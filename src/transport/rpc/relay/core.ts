@@ -6,8 +6,7 @@
 import { type Budget, type ClientJob, Scheduler } from "../../admission/mod.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
-import { RELAY_BACKLOG_SIZE_MIN, RELAY_PIECES_SIZE, RELAY_SLICE_SIZE } from "./limits.ts";
-import { assert } from "../../../base/assert.ts";
+import { RELAY_BACKLOG_SIZE_MIN, RELAY_SLICE_SIZE } from "./limits.ts";
 import { RingBuffer } from "../../../base/ring_buffer.ts";
 import type { Clock } from "../../../io/clock.ts";
 import {
@@ -19,13 +18,23 @@ import {
   NO_METADATA,
   type RequestPart,
   RpcError,
-  statusOfFault,
 } from "../call/mod.ts";
 import type { Waker } from "../../../io/threads.ts";
+import { CoreBody } from "./core_body.ts";
 import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall } from "./core_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
-import { decodeStatus, encodeStatus, nextId, PartFlag, RECORD_HEAD_SIZE, ToCore, ToFront } from "./records.ts";
+import type { Mirror } from "./mirror.ts";
+import {
+  decodeStatus,
+  encodeOffer,
+  encodeStatus,
+  nextId,
+  PartFlag,
+  RECORD_HEAD_SIZE,
+  ToCore,
+  ToFront,
+} from "./records.ts";
 
 /**
  * Bytes of a connection's responses that may wait for space in the ring buffer to the front thread. Above this limit,
@@ -33,17 +42,19 @@ import { decodeStatus, encodeStatus, nextId, PartFlag, RECORD_HEAD_SIZE, ToCore,
  */
 const RELAY_RESPONSES_SIZE_MAX = 64 * 1024;
 
-export interface CoreRelayParts {
-  readonly end: LinkEnd;
+/** What the relays of all front threads have in common. */
+export interface RelayedServices {
   readonly waker: Waker;
   readonly clock: Clock;
   readonly methods: readonly Method[];
-  /** The core thread's budget, which the relays of all front threads share. */
+  /** The core thread's budget. */
   readonly budget: Budget;
 }
 
-/** The shared buffer into which the next piece of a large response is read. */
-const piece = new Uint8Array(RELAY_PIECES_SIZE);
+export interface CoreRelayParts extends RelayedServices {
+  readonly end: LinkEnd;
+  readonly mirror: Mirror;
+}
 
 export class CoreRelay {
   readonly parts: CoreRelayParts;
@@ -58,10 +69,6 @@ export class CoreRelay {
     this.parts = parts;
     this.scheduler = Scheduler.of(parts.clock);
     this.link = new Link({ ...parts, later: (flush) => queueMicrotask(flush), onFrame: this.#onFrame });
-  }
-
-  get connectionCount(): number {
-    return this.#lanes.size;
   }
 
   /**
@@ -108,9 +115,10 @@ class CoreLane extends Lane implements CallLane {
   readonly calls = new IdMap<CoreCall>();
   metadata = NO_METADATA;
   certificate: Uint8Array | undefined = undefined;
+  origin: { isClosed: boolean } = { isClosed: false };
   nowMs = 0;
   readonly #relay: CoreRelay;
-  readonly #bodies = new IdMap<{ readonly id: number; readonly body: MessageBody; readonly isCall: boolean }>();
+  readonly #bodies = new IdMap<CoreBody>();
   /** The streaming calls that wait for space in the ring buffer that leads to the front thread. */
   readonly #waiting = new RingBuffer<CoreStreamCall>();
   #hasTurn = false;
@@ -148,9 +156,10 @@ class CoreLane extends Lane implements CallLane {
   sendBody(callId: number, body: MessageBody, isCall: boolean): void {
     if (this.isClosed) return body.close();
     const id = this.#lastBodyId = nextId(this.#lastBodyId, this.#bodies);
-    this.#bodies.add({ id, body, isCall });
+    const offered = new CoreBody(id, body, isCall, this);
+    this.#bodies.add(offered);
     if (isCall) this.share.tryBeginCall(0);
-    this.send(ToFront.BODY, callId, body.size, utf8(String(body.rewind === undefined ? id : -id)));
+    this.send(ToFront.BODY, callId, body.size, encodeOffer(offered.offer(this.#relay.parts.mirror)));
   }
 
   /**
@@ -188,10 +197,10 @@ class CoreLane extends Lane implements CallLane {
   }
 
   #closeBody(id: number): void {
-    const { body, isCall } = this.#bodies.get(id)!;
+    const body = this.#bodies.get(id)!;
     this.#bodies.delete(id);
     body.close();
-    if (isCall) this.share.endCall(0);
+    if (body.isCall) this.share.endCall(0);
   }
 
   get #isOutOfTime(): boolean {
@@ -256,42 +265,24 @@ class CoreLane extends Lane implements CallLane {
           leaseKey: bytes.length === 0 ? undefined : bytes.slice(),
         };
         return;
+      case ToCore.LEFT:
+        // Later calls clean up, so they must be repeated after a failover although the client has left.
+        this.origin.isClosed = true;
+        this.origin = { isClosed: false };
+        return;
       case ToCore.PING:
         return this.send(ToFront.PONG, 0);
       case ToCore.FETCH:
-        return this.#sendPiece(id, piece.subarray(0, number), 0);
+        return this.#bodies.get(id)!.sendPiece(number);
       case ToCore.CLOSE_BODY:
         return this.#closeBody(id);
-      case ToCore.REWIND_BODY:
-        return this.#bodies.get(id)!.body.rewind!();
+      case ToCore.SEEK_BODY:
+        return this.#bodies.get(id)!.seek(number);
       case ToCore.CANCEL:
         return this.calls.get(id)?.cancel(new RpcError(...decodeStatus(number, bytes)));
       default:
         // The call is gone if its handler has ended it meanwhile.
         return (this.calls.get(id) as CoreStreamCall | undefined)?.take(kind, number, bytes);
     }
-  }
-
-  /** Fills `target` from a body and sends it to the front thread. Its first `filled` bytes have been read already. */
-  #sendPiece(id: number, target: Uint8Array, filled: number): void {
-    const entry = this.#bodies.get(id)!;
-    const { body } = entry;
-    try {
-      while (filled < target.length) {
-        const read = body.read(target.subarray(filled));
-        filled += read;
-        if (read > 0) continue;
-        assert(body.whenReadable !== undefined, "a body must produce what is left of it");
-        // Copy the shared buffer, which other bodies use during the wait. The front thread has already charged these
-        // bytes to the memory budget.
-        const own = target.buffer === piece.buffer ? target.slice() : target;
-        return void body.whenReadable().then(() => {
-          if (this.#bodies.get(id) === entry) this.#sendPiece(id, own, filled);
-        });
-      }
-    } catch (fault) {
-      return this.send(ToFront.PIECE_FAILED, id, ...encodeStatus(statusOfFault(fault)));
-    }
-    this.send(ToFront.PIECE, id, 0, target);
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { BudgetShare } from "../../admission/mod.ts";
 import type { IdMap } from "../../../base/id_map.ts";
-import { RELAY_REQUEST_WINDOW_SIZE, RELAY_RESPONSE_WINDOW_SIZE } from "./limits.ts";
+import { RELAY_REQUEST_WINDOW_SIZE, RELAY_RESPONSE_WINDOW_SIZE, RELAY_SHARED_SIZE_MIN } from "./limits.ts";
 import {
   type Call,
   type CallMetrics,
@@ -29,7 +29,7 @@ import { costOf, encodeStatus, REPORTED_FRACTION, ToCore, ToFront } from "./reco
 /**
  * A client connection's channel between the threads, with the peer address, metadata and certificate of its next call.
  */
-export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certificate"> {
+export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certificate" | "origin"> {
   readonly calls: IdMap<CoreCall>;
   /** The monotonic time just before the current record from the front thread was handled. */
   readonly nowMs: number;
@@ -48,6 +48,7 @@ export abstract class CoreCall implements Call {
   readonly path: string;
   readonly metadata: Metadata;
   readonly certificate: Uint8Array | undefined;
+  readonly origin: Call["origin"];
   readonly deadlineMs: number;
   readonly startMs: number;
   readonly part: RequestPart | undefined;
@@ -66,6 +67,7 @@ export abstract class CoreCall implements Call {
     this.path = method.path;
     this.metadata = lane.metadata;
     this.certificate = lane.certificate;
+    this.origin = lane.origin;
     this.deadlineMs = deadlineMs;
     this.startMs = lane.nowMs;
     this.part = lane.partOf(id);
@@ -148,6 +150,8 @@ export class CoreUnaryCall extends CoreCall implements UnaryCall {
 }
 
 export class CoreStreamCall extends CoreCall implements StreamCall {
+  readonly sharedSizeMin: number = RELAY_SHARED_SIZE_MIN;
+
   // The next fields handle requests from the client.
   #messageListener: ((message: Uint8Array) => void) | undefined = undefined;
   #halfCloseListener: (() => void) | undefined = undefined;

@@ -24,7 +24,8 @@ import { FrontBody } from "./front_body.ts";
 import { type FrontCall, FrontStream, FrontUnary } from "./front_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
-import { decodeStatus, encodeStatus, metadataCost, nextId, PartFlag, ToCore, ToFront } from "./records.ts";
+import type { Mirror } from "./mirror.ts";
+import { decodeOffer, decodeStatus, encodeStatus, metadataCost, nextId, PartFlag, ToCore, ToFront } from "./records.ts";
 
 /** The properties of an RPC method that a front thread needs to relay its calls to the core thread. */
 export type MethodShape = Pick<Method, "path" | "kind" | "mayBlock">;
@@ -40,6 +41,7 @@ export interface FrontClient {
 export class FrontRelay {
   readonly clock: Clock;
   readonly link: Link;
+  readonly mirror: Mirror;
   readonly scheduler: Scheduler;
   readonly lanes = new IdMap<FrontLane>();
   /** How many times the relay has stopped reading from a client. */
@@ -48,7 +50,8 @@ export class FrontRelay {
   readonly #laneOfShare = new WeakMap<MemoryBudget, FrontLane>();
   #lastId = 0;
 
-  constructor(end: LinkEnd, waker: Waker, clock: Clock) {
+  constructor(end: LinkEnd, mirror: Mirror, waker: Waker, clock: Clock) {
+    this.mirror = mirror;
     this.clock = clock;
     this.scheduler = Scheduler.of(clock);
     this.link = new Link({
@@ -112,6 +115,7 @@ export class FrontLane extends Lane {
   /** The additional bytes that `#countBacklog` has charged to the memory budget. */
   #countedSize = 0;
   #isHeld = false;
+  #hasClientLeft = false;
   #onPong: (() => void) | undefined = undefined;
   /** The metadata and certificate that were last sent to the core thread. */
   #metadata = NO_METADATA;
@@ -165,6 +169,24 @@ export class FrontLane extends Lane {
     this.#relay.holdCount++;
     this.#client.hold();
     return true;
+  }
+
+  /**
+   * Closes the lane of a client that has left, once no call is open. The transport cancels the client's own calls, but
+   * an HTTP request may need more calls to clean up, such as the revocation of a lease that it has granted.
+   */
+  closeWhenIdle(): void {
+    this.#hasClientLeft = true;
+    if (this.#calls.size > 0) this.send(ToCore.LEFT, 0);
+    this.#closeLaterIfIdle();
+  }
+
+  /** The check is deferred, since the response to one call may start the next in a microtask. */
+  #closeLaterIfIdle(): void {
+    if (this.#calls.size > 0) return;
+    this.#relay.clock.defer(() => {
+      if (this.#calls.size === 0 && !this.isClosed) this.close();
+    });
   }
 
   override close(): void {
@@ -241,6 +263,7 @@ export class FrontLane extends Lane {
     this.#calls.delete(id);
     this.#reservedSize -= reservedSize;
     this.#countBacklog();
+    if (this.#hasClientLeft) this.#closeLaterIfIdle();
   }
 
   /**
@@ -287,8 +310,7 @@ export class FrontLane extends Lane {
   #takeForCall(kind: number, id: number, number: number, bytes: Uint8Array): void {
     const found = this.#calls.get(id);
     if (kind === ToFront.BODY) {
-      const bodyId = Number(utf8Text(bytes));
-      const body = new FrontBody(Math.abs(bodyId), number, bodyId < 0, this, this.#bodies);
+      const body = new FrontBody(decodeOffer(bytes), number, this, this.#bodies, this.#relay.mirror);
       if (found === undefined) body.close();
       else found.takeBody(body);
     } else if (kind === ToFront.FAIL) found?.call.fail(...decodeStatus(number, bytes));

@@ -1,13 +1,26 @@
 import type { IdMap } from "../../../base/id_map.ts";
-import { RELAY_PIECE_SIZE_MIN, RELAY_PIECES_SIZE } from "./limits.ts";
+import { BufferPool } from "../../../base/memory/buffer_pool.ts";
+import { copyBytes } from "../../../base/memory/native_bytes.ts";
+import { RELAY_PIECE_SIZE_MIN, RELAY_PIECES_SIZE, RELAY_WHOLE_SIZE_MAX } from "./limits.ts";
 import { CANCELED, type MessageBody, type RpcError } from "../call/mod.ts";
 import type { Lane } from "./lane.ts";
-import { ToCore } from "./records.ts";
+import type { Mirror } from "./mirror.ts";
+import { type BodyOffer, ToCore } from "./records.ts";
+
+/** The first `size` bytes of a buffer from the pool. */
+interface Piece {
+  readonly buffer: Uint8Array;
+  readonly size: number;
+}
+
+const buffers = new BufferPool();
+/** The buffer that `tryTakeWhole` returns. */
+let whole: Uint8Array | undefined;
 
 /**
- * A large response that stays on the core thread, and is fetched in pieces. Nothing is fetched before the transport's
- * first read, so a client that grants no flow-control window costs no memory here. After that, the next piece is
- * prefetched while the transport sends the current one.
+ * A large response that stays on the core thread. It is read from the mirror as long as that has it, and is otherwise
+ * fetched in pieces. Nothing is fetched before the transport's first read, so a client that grants no flow-control
+ * window costs no memory here. After that, the next piece is prefetched while the transport sends the current one.
  */
 export class FrontBody implements MessageBody {
   readonly id: number;
@@ -16,9 +29,13 @@ export class FrontBody implements MessageBody {
   pieceSizeMax = Infinity;
   readonly #lane: Lane;
   readonly #open: IdMap<FrontBody>;
-  readonly #pieces: Uint8Array[] = [];
-  /** The read offset within the first buffer of `#pieces`. */
+  readonly #mirror: Mirror;
+  /** It is dropped once the mirror has lost the tail. */
+  #mirrored: BodyOffer["mirrored"];
+  readonly #pieces: Piece[] = [];
+  /** The read offset within the first of `#pieces`. */
   #position = 0;
+  /** The bytes that have been neither requested from the core thread nor read from the mirror. */
   #unfetchedSize: number;
   /** The bytes of the response that are buffered on this thread, or are being fetched from the core thread. */
   #heldSize = 0;
@@ -27,29 +44,72 @@ export class FrontBody implements MessageBody {
   #onReadable: (() => void) | undefined = undefined;
 
   /** `open` is the lane's map of bodies. This body adds itself, and stays there until it is closed. */
-  constructor(id: number, size: number, canRewind: boolean, lane: Lane, open: IdMap<FrontBody>) {
+  constructor(
+    { id, canRewind, mirrored }: BodyOffer,
+    size: number,
+    lane: Lane,
+    open: IdMap<FrontBody>,
+    mirror: Mirror,
+  ) {
     this.id = id;
     this.size = this.#unfetchedSize = size;
     this.#lane = lane;
     this.#open = open;
+    this.#mirror = mirror;
+    this.#mirrored = mirrored;
     open.add(this);
     this.rewind = canRewind ? this.#rewind : undefined;
     if (!canRewind) lane.share.remoteBodyCount++;
   }
 
+  /**
+   * Returns the whole message and closes the body, if the message is small enough and in the mirror. The bytes are valid
+   * until the next call.
+   */
+  tryTakeWhole(): Uint8Array | undefined {
+    if (this.#mirrored === undefined || this.size > RELAY_WHOLE_SIZE_MAX) return undefined;
+    const { head, place } = this.#mirrored;
+    const message = (whole ??= new Uint8Array(RELAY_WHOLE_SIZE_MAX)).subarray(0, this.size);
+    if (!this.#mirror.tryRead(place, 0, message.subarray(head.length))) return undefined;
+    message.set(head);
+    this.close();
+    return message;
+  }
+
   read(target: Uint8Array): number {
     if (this.#failure !== undefined) throw this.#failure;
+    return this.#readMirrored(target) ?? this.#readFetched(target);
+  }
+
+  #readMirrored(target: Uint8Array): number | undefined {
+    if (this.#mirrored === undefined) return undefined;
+    const { head, place } = this.#mirrored;
+    const offset = this.size - this.#unfetchedSize;
+    const size = Math.min(target.length, offset < head.length ? head.length - offset : this.#unfetchedSize);
+    if (offset < head.length) copyBytes(head, offset, offset + size, target, 0);
+    else if (!this.#mirror.tryRead(place, offset - head.length, target.subarray(0, size))) {
+      this.#mirrored = undefined;
+      this.#lane.send(ToCore.SEEK_BODY, this.id, offset);
+      return undefined;
+    }
+    this.#unfetchedSize -= size;
+    return size;
+  }
+
+  #readFetched(target: Uint8Array): number {
     if (!this.#isFetching && this.#unfetchedSize > 0) this.#fetch(target.length);
     const [piece] = this.#pieces;
     if (piece === undefined) return 0;
-    const part = piece.subarray(this.#position, this.#position + target.length);
-    target.set(part);
-    this.#position += part.length;
-    if (this.#position === piece.length) {
+    const size = Math.min(target.length, piece.size - this.#position);
+    copyBytes(piece.buffer, this.#position, this.#position + size, target, 0);
+    this.#position += size;
+    if (this.#position === piece.size) {
       this.#position = 0;
-      this.#release(this.#pieces.shift()!.length);
+      this.#pieces.shift();
+      buffers.give(piece.buffer);
+      this.#release(piece.size);
     }
-    return part.length;
+    return size;
   }
 
   whenReadable(): Promise<void> {
@@ -61,9 +121,11 @@ export class FrontBody implements MessageBody {
   }
 
   /** Takes a fetched piece. */
-  add(piece: Uint8Array): void {
+  add(bytes: Uint8Array): void {
+    const buffer = buffers.take(bytes.length);
+    buffer.set(bytes);
     this.#isFetching = false;
-    this.#pieces.push(piece.slice());
+    this.#pieces.push({ buffer, size: bytes.length });
     this.#onReadable?.();
   }
 
@@ -82,7 +144,7 @@ export class FrontBody implements MessageBody {
   #rewind(): void {
     if (this.#failure !== undefined) return;
     this.#unfetchedSize = this.size;
-    this.#lane.send(ToCore.REWIND_BODY, this.id);
+    if (this.#mirrored === undefined) this.#lane.send(ToCore.SEEK_BODY, this.id, 0);
   }
 
   /**

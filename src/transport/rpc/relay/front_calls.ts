@@ -97,6 +97,9 @@ export class FrontStream implements FrontCall {
   }
 
   takeBody(body: FrontBody): void {
+    // HTTP streams share the encoding of a whole message. gRPC copies a body straight to its socket's buffer.
+    const message = this.#isNarrow && !this.#lane.share.isTight ? body.tryTakeWhole() : undefined;
+    if (message !== undefined) return this.#onSent(message.length, this.call.send(message));
     if (this.#isNarrow && body.rewind !== undefined) body.pieceSizeMax = RELAY_NARROW_PIECE_SIZE;
     this.#onSent(body.size, this.call.sendBody(body));
   }

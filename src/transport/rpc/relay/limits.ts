@@ -29,3 +29,9 @@ export const RELAY_NARROW_PIECE_SIZE = 16 * 1024;
 export const RELAY_PIECES_SIZE = 256 * 1024;
 /** A response may fetch this many bytes at once, however many others are open and however full the memory budget is. */
 export const RELAY_PIECE_SIZE_MIN = 512;
+/** Events of this size are passed through the mirror. Below it, three copies cost less than a body's two records. */
+export const RELAY_SHARED_SIZE_MIN = 16 * 1024;
+/**
+ * A front gives a mirrored message of up to this size to an HTTP stream in one piece, as a handler on the same thread would.
+ */
+export const RELAY_WHOLE_SIZE_MAX = 257 * 1024;

@@ -12,12 +12,13 @@
  * 5. The front keeps the deadlines, and the core thread counts the statistics of calls.
  * 6. The transport's reservation for a request also covers its way to the core thread. Only a backlog of a few
  *    kilobytes (`RELAY_BACKLOG_SIZE_MIN`) counts a second time.
+ * 7. A large event crosses once for all its watchers, through the mirror. A small one is in each watcher's record, since
+ *    copying it costs less than referring to it.
  *
- * Lanes share nothing, so an event crosses the ring once for each of its watchers. docs/sizing.md states that limit.
- *
- * Read: limits, ring, link, byte_queue, records, lane; on a front thread: front, front_calls, front_body; on the core
- * thread: core, core_calls.
+ * Read: limits, ring, link, byte_queue, records, lane, mirror; on a front thread: front, front_calls, front_body; on the core
+ * thread: core, core_calls, core_body.
  */
-export { CoreRelay } from "./core.ts";
+export { CoreRelay, type RelayedServices } from "./core.ts";
 export { type FrontClient, FrontRelay, type MethodShape } from "./front.ts";
 export { type LinkEnd, linkEnds } from "./link.ts";
+export { Mirror, mirrorMemory } from "./mirror.ts";

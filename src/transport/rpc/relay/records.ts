@@ -6,6 +6,7 @@
  */
 import { concatBytes, EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
 import type { Code } from "../call/mod.ts";
+import type { Place } from "./mirror.ts";
 
 /** The overhead that each message counts against its stream's window, in addition to its size. */
 const RELAY_MESSAGE_COST = 64;
@@ -32,7 +33,8 @@ export const ToCore = {
   /** Requests the next `number` bytes of a body. */
   FETCH: 6,
   CLOSE_BODY: 7,
-  REWIND_BODY: 8,
+  /** The next FETCH of a body that can be rewound begins at offset `number`. */
+  SEEK_BODY: 8,
   /**
    * The `RequestPart` of the next call, which must have this ID. `number` has the `PartFlag`s, and `bytes` its
    * `leaseKey`.
@@ -42,20 +44,20 @@ export const ToCore = {
   WINDOW: 10,
   /** Asks for a PONG. */
   PING: 11,
+  /** The client has left. The calls that are still open are those that finish its requests. See `Call.origin`. */
+  LEFT: 12,
   /**
    * Starts a call. The kind is CALL plus the method's index, `number` the timeout in ms, and `bytes` the request, if
    * any.
    */
-  CALL: 12,
+  CALL: 13,
 } as const;
 
 /** The kinds of record that the core thread sends to a front thread. */
 export const ToFront = {
   /** The response of a unary call, or a message of a stream. */
   MESSAGE: 0,
-  /**
-   * A large message of `number` bytes, to be fetched. `bytes` is its body ID in decimal, negated if it can be rewound.
-   */
+  /** A large message of `number` bytes. `bytes` is a `BodyOffer`. */
   BODY: 1,
   HEADERS: 2,
   END: 3,
@@ -113,6 +115,42 @@ export function encodeStatus({ code, message, details }: Status): [number, Uint8
 export function decodeStatus(textSize: number, bytes: Uint8Array): [code: Code, message: string, details?: Uint8Array] {
   const end = 1 + textSize;
   return [bytes[0] as Code, utf8Text(bytes.subarray(1, end)), end < bytes.length ? bytes.slice(end) : undefined];
+}
+
+/**
+ * What a front needs to read a large message.
+ *
+ *     body id (4)  can be rewound (4)  and if it is mirrored:  generation (4)  start (4)  head
+ */
+export interface BodyOffer {
+  readonly id: number;
+  readonly canRewind: boolean;
+  /** The message is `head`, followed by what the mirror has at `place`. */
+  readonly mirrored: { readonly head: Uint8Array; readonly place: Place } | undefined;
+}
+
+const OFFER_SIZE = 8;
+const MIRRORED_OFFER_SIZE = 16;
+
+export function encodeOffer({ id, canRewind, mirrored }: BodyOffer): Uint8Array {
+  const bytes = new Uint8Array(mirrored === undefined ? OFFER_SIZE : MIRRORED_OFFER_SIZE + mirrored.head.length);
+  const view = new DataView(bytes.buffer);
+  view.setInt32(0, id, true);
+  view.setInt32(4, canRewind ? 1 : 0, true);
+  if (mirrored === undefined) return bytes;
+  view.setInt32(8, mirrored.place.generation, true);
+  view.setInt32(12, mirrored.place.start, true);
+  bytes.set(mirrored.head, MIRRORED_OFFER_SIZE);
+  return bytes;
+}
+
+export function decodeOffer(bytes: Uint8Array): BodyOffer {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const mirrored = bytes.length === OFFER_SIZE ? undefined : {
+    head: bytes.slice(MIRRORED_OFFER_SIZE),
+    place: { generation: view.getInt32(8, true), start: view.getInt32(12, true) },
+  };
+  return { id: view.getInt32(0, true), canRewind: view.getInt32(4, true) === 1, mirrored };
 }
 
 /**

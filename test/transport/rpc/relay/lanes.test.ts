@@ -3,9 +3,9 @@ import { Budget, type BudgetShare, Reservation, STALL_MS, Use } from "../../../.
 import { Ring, ringMemory } from "../../../../src/transport/rpc/relay/ring.ts";
 import { nextId } from "../../../../src/transport/rpc/relay/records.ts";
 import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
-import { startUnary, type UnaryMethod } from "../../../../src/transport/rpc/call/mod.ts";
-import { CoreRelay, FrontRelay, linkEnds } from "../../../../src/transport/rpc/relay/mod.ts";
-import { wakerBy } from "../../../harness/relay.ts";
+import { callUnary, startUnary, type UnaryCall, type UnaryMethod } from "../../../../src/transport/rpc/call/mod.ts";
+import { CoreRelay, FrontRelay, linkEnds, Mirror, mirrorMemory } from "../../../../src/transport/rpc/relay/mod.ts";
+import { relayTo, wakerBy } from "../../../harness/relay.ts";
 import { ManualClock } from "../clock.ts";
 import { frame, uint32 } from "../peer.ts";
 import { message, serveThroughRing } from "../grpc/peer.ts";
@@ -153,8 +153,9 @@ test("a closed relay cancels its calls without the front's help, and takes no mo
   let canceledCount = 0;
   const methods = [unary((call) => call.onCancel(() => canceledCount++))];
   const budget = new Budget();
-  const core = new CoreRelay({ end, waker, clock, methods, budget });
-  const front = new FrontRelay(frontEnd, waker, clock);
+  const mirror = new Mirror(mirrorMemory());
+  const core = new CoreRelay({ end, mirror, waker, clock, methods, budget });
+  const front = new FrontRelay(frontEnd, mirror, waker, clock);
   const connectAndCall = async () => {
     const remoteAddress = "127.0.0.1:1";
     const share = new Budget().share(remoteAddress);
@@ -178,4 +179,25 @@ test("a request that is incomplete because the relay holds its client back has n
   for (let ms = 0; ms < 3 * STALL_MS; ms += 1000) await clock.advance(1000);
   expect([peer.stream.isPaused, budget.waitingCount, budget.refusals.bytes]).toEqual([true, 1, 0]);
   for (const other of others) other.end();
+});
+
+test("after its client has left, a request can finish its call and clean up, and then the lane closes", async () => {
+  const clock = new ManualClock();
+  const calls: UnaryCall[] = [];
+  const methods = [unary((call) => void calls.push(call))];
+  const coreBudget = new Budget();
+  const relay = relayTo(methods, { clock, budget: coreBudget, ringSize: 4096 });
+  const share = new Budget().share("127.0.0.1:1");
+  const lane = relay.connect({ remoteAddress: "127.0.0.1:1", hold() {}, release() {} }, share);
+  const call = () => callUnary(relay.methods(methods)[0] as UnaryMethod, pattern(1), { budget: share });
+  const request = call().then(call);
+  lane.closeWhenIdle();
+  for (const index of [0, 1]) {
+    await clock.settle();
+    calls[index].reply(pattern(2));
+  }
+  await clock.settle();
+  expect(await request).toEqual(pattern(2));
+  expect(calls.map(({ origin }) => origin!.isClosed)).toEqual([true, false]);
+  expect([relay.lanes.size, coreBudget.accountCount]).toEqual([0, 0]);
 });
