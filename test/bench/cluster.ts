@@ -31,10 +31,12 @@ export function wantsHttpPort(command: string | undefined): boolean {
 export function placeCluster(
   host: Host,
   defaults: Pick<MemberPlan, "kind" | "command">,
-  { isSecure, memberFlags = [], peerDelayMs, machines, filePrefix }: Placement = {},
+  { isSecure, memberFlags = [], memberWrapper, peerDelayMs, machines, filePrefix }: Placement = {},
 ): Cluster {
+  const wrapper = memberWrapper?.(host.directory);
   const plans = THREE.map((plan, i) => ({
     ...plan,
+    ...wrapper && { wrapper },
     ...machines?.plans[i],
     ...peerDelayMs ? behindDelay(host, peerDelayMs) : {},
   }));

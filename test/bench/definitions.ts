@@ -41,6 +41,8 @@ export interface Scale {
   readonly callsPerKind: number;
   /** Seconds of each warm-up and measurement in the rows threads-*. */
   readonly threadSeconds: number;
+  /** Puts of each row cores-*-put. The other loads of those rows are proportional to it. */
+  readonly coresTotal: number;
   /** Seconds of each measurement in the rows protocols-* and client-gets. Their warm-ups are proportional to it. */
   readonly protocolSeconds: number;
   /** Tenants of the row fleet-tenants, and the seconds for which it adds more. */
@@ -82,6 +84,7 @@ export const FULL: Scale = {
   leases: 50_000,
   callsPerKind: 600,
   threadSeconds: 3.5,
+  coresTotal: 12_000,
   protocolSeconds: 2,
   tenants: 2000,
   addingSeconds: 15,
@@ -116,6 +119,7 @@ export const SMOKE: Scale = {
   leases: 2000,
   callsPerKind: 30,
   threadSeconds: 0.5,
+  coresTotal: 4000,
   protocolSeconds: 0.5,
   tenants: 50,
   addingSeconds: 1,
@@ -212,6 +216,8 @@ export interface ClusterGroup {
   /** Peers use mTLS, and so do clients: with gRPC at `secureUrl`, and with HTTP at `secureHttpEndpoint`. */
   readonly isSecure?: boolean;
   readonly memberFlags?: readonly string[];
+  /** Returns words to put before each member's command. Files for them go into `directory`. */
+  memberWrapper?(directory: string): string[];
   /** A proxy delays each direction between peers by this time. */
   readonly peerDelayMs?: number;
   /** Each member has a network and a disk of its own, which can fail. */

@@ -104,8 +104,11 @@ export async function benchmark(target: Target, args: string[]): Promise<Figures
     { timeoutMs: LOAD_TIMEOUT_MS, environment: { ETCD_CLIENT_DEBUG: "error" } },
   );
   const number = (pattern: RegExp) => {
-    const found = pattern.exec(stdout);
-    if (found === null) throw new Error(`benchmark ${args.join(" ")} printed no ${pattern}\n${stdout.slice(-2000)}`);
+    // The command `watch` reports the creation of its watchers before their events.
+    const found = [...stdout.matchAll(new RegExp(pattern, "g"))].at(-1);
+    if (found === undefined) {
+      throw new Error(`benchmark ${args.join(" ")} printed no ${pattern}\n${stdout.slice(-2000)}`);
+    }
     return Number(found[1]);
   };
   const errors = /Error distribution:\n([^]*)/.exec(stdout)?.[1];

@@ -7,6 +7,8 @@ import type { ClusterGroup, Group, Row } from "./definitions.ts";
 import { DEGRADED_GROUPS, DEGRADED_ROWS } from "./degraded_rows.ts";
 import { FAILOVER_GROUPS, FAILOVER_ROWS } from "./failover_rows.ts";
 import { FLEET_GROUPS, FLEET_ROWS } from "./fleet_rows.ts";
+import { CORES_GROUPS, CORES_ROWS } from "./cores_rows.ts";
+import { TRANSFER_GROUPS, TRANSFER_ROWS } from "./transfer_rows.ts";
 import { FRONT_GROUPS, FRONT_ROWS } from "./front_rows.ts";
 import { HTTP_KEYS_GROUPS, HTTP_KEYS_ROWS } from "./http_keys_rows.ts";
 import { KUBERNETES_CLUSTER_GROUPS, KUBERNETES_CLUSTER_ROWS } from "./kubernetes_cluster_rows.ts";
@@ -39,6 +41,7 @@ export const ROWS: Row[] = [
   ...BULK_ROWS,
   ...TLS_ROWS,
   ...FRONT_ROWS,
+  ...TRANSFER_ROWS,
   ...NAMESPACE_ROWS,
   ...TAKEOVER_ROWS,
   ...CLUSTER_ROWS,
@@ -46,6 +49,7 @@ export const ROWS: Row[] = [
   ...DEGRADED_ROWS,
   ...FLEET_ROWS,
   ...THREAD_ROWS,
+  ...CORES_ROWS,
   ...KUBERNETES_ROWS,
   ...KUBERNETES_CLUSTER_ROWS,
 ];
@@ -64,6 +68,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...BULK_GROUPS,
   ...TLS_GROUPS,
   ...FRONT_GROUPS,
+  ...TRANSFER_GROUPS,
   ...NAMESPACE_GROUPS,
   ...TAKEOVER_GROUPS,
   ...CLUSTER_GROUPS,
@@ -71,6 +76,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...DEGRADED_GROUPS,
   ...FLEET_GROUPS,
   ...THREAD_GROUPS,
+  ...CORES_GROUPS,
   ...KUBERNETES_GROUPS,
   ...KUBERNETES_CLUSTER_GROUPS,
 ];

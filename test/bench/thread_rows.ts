@@ -1,24 +1,16 @@
-/**
- * The leader's CPU time by thread, and the ceilings that follow for larger machines. docs/performance.md has the formula.
- * All clients call the leader of three members, with mTLS and authentication.
- */
-import { frontCountFor } from "../../src/server/front_count.ts";
+/** The leader's CPU time by thread. All clients call the leader of three members, with mTLS and authentication. */
 import type { Cluster } from "../interop/cluster/cluster.ts";
 import { agreedLeader } from "./cluster.ts";
-import { type ClusterGroup, cpu, mainThread, type Row, type Scale, throughput } from "./definitions.ts";
+import { type ClusterGroup, cpu, mainThread, type Row, type Scale } from "./definitions.ts";
 import { enableAuth, FLEET_FLAGS, runFleet } from "./fleet.ts";
 import { type Figures, mainThreadMicroseconds, memory, threadMicroseconds } from "./measure.ts";
 
 /** These are the names in test/interop/fleet/saturate.go. */
 const WORKS = ["put", "get", "event", "handshake"];
 const CLIENT_COUNT = 200;
-const CORE_COUNTS = [2, 4, 8];
 const FRONT_COUNT = 2;
 
-const frontsFor = (cores: number): number => frontCountFor(cores, Infinity, "linux");
 const rowName = (work: string, frontCount: number): string => `threads-${work}${frontCount > 0 ? "-fronts" : ""}`;
-const coreCountsOf = (frontCount: number): number[] =>
-  CORE_COUNTS.filter((cores) => frontCount === 0 || frontsFor(cores) > 0);
 
 export const THREAD_ROWS: Row[] = WORKS.flatMap((work) =>
   [0, FRONT_COUNT].map((frontCount) => ({
@@ -29,11 +21,6 @@ export const THREAD_ROWS: Row[] = WORKS.flatMap((work) =>
       main: mainThread,
       ...frontCount > 0 && { fronts: { ...mainThread, title: "its front threads together" } },
       rss: { title: "resident memory", unit: "MB", digits: 0 },
-      ...Object.fromEntries(
-        coreCountsOf(frontCount).map((
-          cores,
-        ) => [`ceiling${cores}`, { ...throughput(), title: `derived for ${cores} cores` }]),
-      ),
     },
   }))
 );
@@ -71,19 +58,8 @@ async function measure(cluster: Cluster, scale: Scale, frontCount: number): Prom
     if (step === "begin") return void (before = read());
     const times = Object.fromEntries(Object.entries(read()).map(([name, now]) => [name, (now - before[name]) / count]));
     if (times.fronts === 0) throw new Error("no thread has the name of a front thread");
-    const ceilings = coreCountsOf(frontCount).map((cores) => [`ceiling${cores}`, ceiling(times, cores)]);
-    rows[rowName(step, frontCount)] = {
-      ...times,
-      ...Object.fromEntries(ceilings),
-      count,
-      rss: memory(pid).rssMegabytes,
-    };
+    rows[rowName(step, frontCount)] = { ...times, count, rss: memory(pid).rssMegabytes };
   }, leader);
   if (await agreedLeader(cluster) !== leader) throw new Error("the leader changed during the measurement");
   return rows;
-}
-
-/** Operations a second at which the cores, the main thread or the front threads are fully used. */
-function ceiling({ cpu, main = 0, fronts = 0 }: Figures, cores: number): number {
-  return 1e6 / Math.max(cpu / cores, main, fronts && fronts / frontsFor(cores));
 }

@@ -20,6 +20,7 @@ func watchCommand(arguments []string) (result, error) {
 	keys := flags.Int("keys", 100, "keys they watch")
 	rate := flags.Int("rate", 100, "puts per second")
 	duration := flags.Duration("duration", 10*time.Second, "how long to put")
+	valueSize := flags.Int("val-size", 256, "bytes of a value, at least 8")
 	_ = flags.Parse(arguments)
 
 	type received struct {
@@ -107,7 +108,7 @@ func watchCommand(arguments []string) (result, error) {
 	for i := range total {
 		<-ticker.C
 		puts.Go(func() {
-			value := make([]byte, 256)
+			value := make([]byte, *valueSize)
 			binary.BigEndian.PutUint64(value, uint64(time.Now().UnixNano()))
 			if _, err := kv.Put(ctx, &pb.PutRequest{Key: fmt.Appendf(nil, "watched/%03d", i%*keys), Value: value}); err != nil {
 				failures.Add(1)
