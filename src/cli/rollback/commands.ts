@@ -11,7 +11,7 @@ const SELECTION_FLAGS: readonly Flag[] = [
     usage: "the keys with this prefix; write any byte as \\xNN, and a backslash as \\\\",
     completes: "key",
   },
-  { name: "all", kind: "bool", usage: "all keys except Keelson's own, instead of --prefix" },
+  { name: "all", kind: "bool", usage: "every key except Keelson's own" },
   ...TARGET_FLAGS,
   {
     name: "from",
@@ -40,7 +40,7 @@ const WRITE_FLAGS: readonly Flag[] = [
     name: "plan-file",
     kind: "string",
     isSelector: true,
-    usage: "new file for the old and new values, which continuing and undoing need (default: in $TMPDIR or /var/tmp)",
+    usage: "new file for what continuing and undoing need (default: in $TMPDIR or /var/tmp)",
     completes: "file",
   },
   {
@@ -54,14 +54,14 @@ const WRITE_FLAGS: readonly Flag[] = [
     name: "expired-leases",
     kind: "string",
     defaultValue: "skip",
-    usage: "for keys whose lease no longer exists: skip them, or detach to write them without a lease",
+    usage: "for keys whose lease no longer exists: skip them, or detach them from it",
     completes: ["skip", "detach"],
   },
   {
     name: "held-keys",
     kind: "string",
     defaultValue: "skip",
-    usage: "for keys that are on a lease now, such as locks: skip them, or remove them",
+    usage: "skip or remove keys that are on a lease now, such as locks",
     completes: ["skip", "remove"],
   },
   {
@@ -91,7 +91,7 @@ const ROLLBACK: Command = {
   flags: [...SELECTION_FLAGS, ...WRITE_FLAGS, {
     name: "only-missing",
     kind: "bool",
-    usage: "only bring back keys that no longer exist, and leave every existing key as it is",
+    usage: "only bring back keys that no longer exist",
   }, {
     name: "continue",
     kind: "string",
