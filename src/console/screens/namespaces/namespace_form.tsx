@@ -130,8 +130,12 @@ async function create(field: ReadField): Promise<Written> {
   return { text: `Created ${of}. ${caution}${warningsText(response)}`, undo: { of, run } };
 }
 
-async function update(field: ReadField, { name, child, limits: before, hasOwnLimits }: Edited): Promise<Written> {
+async function update(
+  field: ReadField,
+  { name, child, limits: before, hasOwnLimits }: Edited,
+): Promise<Written | void> {
   const limits = changedLimits(field, before);
+  if (Object.keys(limits).length === 0 && field("reset") === "") return;
   const of = `the limits of ${shownKey(child ?? name)}`;
   const send = (limits: Partial<NamespaceLimits>, reset: boolean) =>
     child === undefined
