@@ -57,6 +57,9 @@ const PLACES_OF = {
 /** A walk that finds fewer writing controls than this has missed some. */
 const WRITERS_MIN = { root: 25, reader: 0, tenant: 10 };
 
+/** These places keep state across screens that changes their controls, such as a pause, a filter or a preview. */
+const REMEMBERING = /^watch|^namespaces|rollback=/;
+
 /** A page has settled once no call has begun or ended for this long. */
 const QUIET_MS = 100;
 const ENDLESS = /\/(?:Overview|Watch|SlowCalls|Top)$/;
@@ -150,7 +153,8 @@ class Walk {
       this.#oldRevision = await reset(this.#etcd);
       [this.#facts, this.#counters] = [await factsOf(this.#etcd), await countersOf(this.#etcd)];
     }
-    // A reload is slow. Another screen resets all but drafts, the session, and the revision that a compaction uses.
+    // A reload is slow. Another screen resets all but drafts, the session, the revision that a compaction uses, and the
+    // places in REMEMBERING.
     const signOut = page.getByRole("button", { name: "Sign out" });
     const isClean = page.url().startsWith(this.#url) && await page.evaluate(async () => {
       const hasDraft = (sessionStorage.getItem("keelson.drafts") ?? "[]") !== "[]";
@@ -161,7 +165,7 @@ class Walk {
       return !hasDraft;
     });
     const isCurrent = compactRevision === this.#counters.compactRevision && await signOut.isVisible();
-    if (!isClean || !isCurrent) await page.goto("about:blank");
+    if (!isClean || !isCurrent || REMEMBERING.test(place)) await page.goto("about:blank");
     this.#pending.clear();
     await page.goto(`${this.#url}/console/#/${place.replace("OLD", String(this.#oldRevision))}`);
     await signOut.or(page.getByRole("button", { name: "Sign in" })).waitFor();

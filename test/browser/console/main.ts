@@ -35,7 +35,7 @@ import { truth } from "./truth.ts";
 import { writes } from "./writes.ts";
 
 /** Only a hang should reach this timeout. */
-const TIMEOUT_MS = 1_800_000;
+const TIMEOUT_MS = 2_700_000;
 
 const TEXT = { type: "string" } as const;
 const { only, checks, executable } = parseArgs({ options: { only: TEXT, checks: TEXT, executable: TEXT } }).values;
