@@ -41,8 +41,13 @@ const REMEDIES: readonly Remedy[] = [
     concerns: "data",
     follow: ({ site }) => scale(site, site.size),
   },
-  { name: "enlarge the volume", words: /enlarge the volume/, concerns: "capacity", follow: enlargeVolumes },
-  { name: "raise the memory limit", words: /raise the memory limit/, concerns: "capacity", follow: raiseMemoryLimits },
+  { name: "enlarge the volume", words: /enlarge (?:the volume|it)/, concerns: "capacity", follow: enlargeVolumes },
+  {
+    name: "raise the memory limit",
+    words: /raise (?:the|its) memory limit/,
+    concerns: "capacity",
+    follow: raiseMemoryLimits,
+  },
   { name: "delete and compact", words: /\bcompact/, concerns: "capacity", follow: deleteAndCompact },
   { name: "recover", words: /\brecover\b|\brestore\b/, concerns: "data", follow: replaceCluster },
   // The member's log says why it does not start.

@@ -27,6 +27,7 @@ const process = {
   cwd: () => "/",
   getuid: () => 1000,
   cpuUsage: () => NO_USAGE,
+  threadCpuUsage: () => NO_USAGE,
   getBuiltinModule: (name: string) => builtin(name.replace("node:", "")),
   get pid() {
     return current!.id;
