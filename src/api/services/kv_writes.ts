@@ -122,6 +122,7 @@ function* assessTxn(
   const { namespaces } = facade;
   const objection = apiErrorOf(yield* objectionToTxn(txn, limits.txnOperationsMax));
   const isValid = objection === undefined;
+  if (isValid) facade.compactionDenials.noteTxn(caller, txn);
   const cost = txnCost(txn);
   const count = operationCount(txn);
   const isRead = isReadOnly(txn);

@@ -169,8 +169,8 @@ export const MEMBER_ROWS = {
   ],
   COMPACTION_DENIED: [
     "warning",
-    "has denied Compact[ to the user {user}], and nothing has compacted since, so the history grows",
-    "Compact needs the root role. For kube-apiserver, set its --etcd-compaction-interval=0, and --auto-compaction-retention=5m on every member[; or run `user grant-role {userWord} root`]",
+    "has denied a compaction[ to the user {user}], and nothing has compacted since, so the history grows",
+    "Compact needs the root role, which also covers kube-apiserver's key compact_rev_key[: run `user grant-role {userWord} root`]. Or give kube-apiserver --etcd-compaction-interval=0, and every member --auto-compaction-retention=5m",
   ],
   REVISIONS_EXHAUSTED: [
     "refusal",

@@ -1,7 +1,11 @@
+import { equalBytes } from "../../base/bytes.ts";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
+import { includes, unite } from "../../base/key_spans.ts";
 import { shellWord } from "../../base/text/key_text.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Caller, MemberOptions, Replica } from "../common/mod.ts";
+import type { RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
+import { type Caller, type MemberOptions, permittedSpans, type Replica } from "../common/mod.ts";
+import { COMPACTOR_KEY } from "../space/mod.ts";
 
 /** A denial is reported for three of the intervals at which kube-apiserver compacts. */
 const REPORTED_MS = 15 * 60_000;
@@ -34,6 +38,18 @@ export class CompactionDenials {
     return isOver ? [] : [condition("COMPACTION_DENIED", { user, userWord: shellWord(user) })];
   }
 
+  /**
+   * Notes a transaction of Kubernetes' compactor that its user may not make. The compactor then never calls Compact.
+   */
+  noteTxn(caller: Caller, { success }: TxnRequest): void {
+    if (!success.some(putsCompactorKey)) return;
+    const isPermitted = (kind: "read" | "write"): boolean => {
+      const spans = permittedSpans(this.#parts.replica.keyspace.auth, caller, kind);
+      return typeof spans !== "string" && includes(unite(spans), COMPACTOR_KEY);
+    };
+    if (!isPermitted("read") || !isPermitted("write")) this.note(caller);
+  }
+
   /** Ignores a caller that is not a user of the cluster, since anyone could then raise the warning. */
   note(caller: Caller): void {
     const { clock, replica: { keyspace: { auth, store } } } = this.#parts;
@@ -41,4 +57,8 @@ export class CompactionDenials {
     if (typeof requester === "string" || auth.user(requester.username) === undefined) return;
     this.#last = { user: requester.username, atMs: clock.monotonicMs(), compactRevision: store.compactRevision };
   }
+}
+
+function putsCompactorKey(operation: RequestOp): boolean {
+  return operation.kind === "put" && equalBytes(operation.put.key, COMPACTOR_KEY);
 }

@@ -7,7 +7,7 @@ import type { Store } from "../../state/mvcc/mod.ts";
 import { decodeTxnRequest, RaftOperation, type RequestOp } from "../../transport/wire/mod.ts";
 
 /** Kubernetes' compactor writes this key in a transaction, and compacts only if that succeeds. */
-const COMPACTOR_KEY = utf8("compact_rev_key");
+export const COMPACTOR_KEY: Uint8Array = utf8("compact_rev_key");
 
 /**
  * The kind of data that a proposal adds. "way_back" is a write that helps to regain space: it puts only the compactor's

@@ -1,6 +1,8 @@
 /** What an operator is told by real members, and that the advice works as printed. */
 
 import { expect, test } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { KV } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { startServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
@@ -11,6 +13,7 @@ async function started() {
   const environment = { ETCDCTL_ENDPOINTS: server.url, ETCDCTL_COMMAND_TIMEOUT: "2m" };
   return {
     etcd,
+    url: server.url,
     ctl: (line: string) => runTool(line.split(" "), { program: "keelson", environment }),
     async [Symbol.asyncDispose]() {
       etcd.close();
@@ -27,13 +30,47 @@ test("status reports a user that was denied a compaction, until its advice has b
   expect((await ctl("compaction 2")).code).not.toBe(0);
   expect((await ctl("status --user root:r")).out).not.toContain("denied");
   expect((await ctl("compaction 2 --user api:a")).error).toContain("permission denied");
-  expect((await ctl("status --user api:a")).out).toContain("has denied Compact, and");
+  expect((await ctl("status --user api:a")).out).toContain("has denied a compaction, and");
   const { out } = await ctl("status --user root:r");
-  expect(out).toContain("has denied Compact to the user api");
+  expect(out).toContain("has denied a compaction to the user api");
   await ctl(`${/`(user grant-role.*?)`/.exec(out)![1]} --user root:r`);
   expect((await ctl("compaction 2 --user api:a")).code).toBe(0);
   expect((await ctl("status --user root:r")).out).not.toContain("denied");
 });
+
+test.each(["", "read", "write"])(
+  "status reports a compactor with the permission %j for its key",
+  async (permission) => {
+    await using cluster = await started();
+    const { ctl } = cluster;
+    const setUp = [
+      ...["user add root:r", "user grant-role root root", "user add api:a", "role add api", "user grant-role api api"],
+      "role grant-permission api readwrite --prefix /registry/",
+      ...permission === "" ? [] : [`role grant-permission api ${permission} compact_rev_key`],
+      "auth enable",
+    ];
+    for (const line of setUp) expect((await ctl(line)).code).toBe(0);
+    const api = connect(cluster.url, { user: "api", password: "a" });
+    const write = (name: string) => {
+      const key = utf8(name);
+      return api.call(KV.txn, { success: [{ request_put: { key } }], failure: [{ request_range: { key } }] });
+    };
+    try {
+      await expect(write("other")).rejects.toThrow("permission denied");
+      expect((await ctl("status --user root:r")).out).not.toContain("denied");
+      await expect(write("compact_rev_key")).rejects.toThrow("permission denied");
+      const { out } = await ctl("status --user root:r");
+      expect(out).toContain("has denied a compaction to the user api");
+      await ctl(`${/`(user grant-role.*?)`/.exec(out)![1]} --user root:r`);
+      await write("compact_rev_key");
+      expect((await ctl("compaction 2 --user api:a")).code).toBe(0);
+      await write("compact_rev_key");
+      expect((await ctl("status --user root:r")).out).not.toContain("denied");
+    } finally {
+      api.close();
+    }
+  },
+);
 
 test("a namespace counts the watchers that are older than it, and no watcher twice", async () => {
   await using cluster = await started();
