@@ -609,6 +609,11 @@ export const DOCTOR_ROWS = {
     "set --quota-auto-compaction or --auto-compaction-retention on every member, unless a client compacts, as kube-apiserver does five minutes after its start",
   ],
   MAIN_THREAD_FREE: ["fine", `${MAIN_THREAD}, so more cores would not help`],
+  MAIN_THREAD_STARVED: [
+    "warning",
+    `${MAIN_THREAD}, and waits for a core {waitPercent} % of the time, so more cores would help`,
+    "give the member more cores or a higher CPU limit, or move other programs off its cores",
+  ],
   MAIN_THREAD_SHARED: [
     "warning",
     `${MAIN_THREAD}, and serves the client connections too, so more cores would help`,

@@ -10,6 +10,10 @@ import { frontCountOf } from "./sizing.ts";
 const COMPACTION_AGE_MS_MAX = 3_600_000;
 /** From this load on, calls begin to queue for the main thread. */
 const BUSY_PERCENT = 70;
+/** A main thread lacks a core if it waits for one this long. A shorter wait counts if the thread has no idle time. */
+const STARVED_PERCENT = 25;
+const STARVED_BUSY_PERCENT = 10;
+const WAIT_SECONDS = "keelson_main_thread_wait_seconds_total";
 const MAIN_THREAD_SECONDS = "keelson_main_thread_cpu_seconds_total";
 
 /** A page of metrics, and the local time at which it was read. */
@@ -47,6 +51,11 @@ export function mainThreadCondition(first: Sample, second: Sample): Condition | 
   const percentOf = (seconds: number, ms: number): number => Math.min(100, Math.round(1e5 * seconds / Math.max(1, ms)));
   const percent = percentOf(seconds, second.atMs - first.atMs);
   const facts = { percent, averagePercent: percentOf(totalSeconds, uptimeMs) };
+  const waitSeconds = metricOf(second.page, WAIT_SECONDS) - metricOf(first.page, WAIT_SECONDS);
+  const waitPercent = percentOf(waitSeconds || 0, second.atMs - first.atMs);
+  if (waitPercent >= (percent + waitPercent < BUSY_PERCENT ? STARVED_PERCENT : STARVED_BUSY_PERCENT)) {
+    return condition("MAIN_THREAD_STARVED", { ...facts, waitPercent });
+  }
   if (percent < BUSY_PERCENT) return condition("MAIN_THREAD_FREE", facts);
   return condition(frontCountOf(second.page) === 0 ? "MAIN_THREAD_SHARED" : "MAIN_THREAD_FULL", facts);
 }

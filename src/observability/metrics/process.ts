@@ -38,6 +38,7 @@ export class ProcessMetrics {
         "CPU time of the main thread, which limits a member's throughput.",
         (mainThread.user + mainThread.system) / 1e6,
       ),
+      ...schedulerMetrics(),
       gauge("process_resident_memory_bytes", "Resident memory size in bytes.", residentSize()),
       gauge(
         "process_start_time_seconds",
@@ -84,6 +85,19 @@ function startSeconds(): number {
   return Number.isNaN(bootSeconds) || ticks === undefined
     ? (Date.now() - performance.now()) / 1000
     : bootSeconds + Number(ticks) / TICKS_PER_SECOND;
+}
+
+/** The second field of /proc/self/schedstat is the main thread's time in the run queue, in nanoseconds. */
+function schedulerMetrics(): Metric[] {
+  const waitNs = readOrEmpty("/proc/self/schedstat").split(" ")[1];
+  if (waitNs === undefined) return [];
+  return [
+    counter(
+      "keelson_main_thread_wait_seconds_total",
+      "Time for which the main thread was ready to run, but waited for a core. Linux only.",
+      Number(waitNs) / 1e9,
+    ),
+  ];
 }
 
 function memoryMetrics(): Metric[] {

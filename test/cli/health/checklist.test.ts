@@ -74,3 +74,18 @@ test.each([
   });
   expect(mainThreadCondition(sample(10, 99_000), sample(seconds, 100_000))?.code).toBe(code as never);
 });
+
+test.each([
+  [0.3, 0.48, "MAIN_THREAD_STARVED"],
+  [0.1, 0.3, "MAIN_THREAD_STARVED"],
+  [0.6, 0.15, "MAIN_THREAD_STARVED"],
+  [0.1, 0.15, "MAIN_THREAD_FREE"],
+  [0.9, 0.02, "MAIN_THREAD_SHARED"],
+])("doctor judges a main thread that runs for %d s of a second, and waits for %d s", (run, wait, code) => {
+  const sample = (run: number, wait: number, atMs: number) => ({
+    page: `keelson_main_thread_cpu_seconds_total ${run}\nkeelson_main_thread_wait_seconds_total ${wait}\n` +
+      "process_start_time_seconds 0",
+    atMs,
+  });
+  expect(mainThreadCondition(sample(10, 50, 99_000), sample(10 + run, 50 + wait, 100_000))?.code).toBe(code as never);
+});
