@@ -608,6 +608,11 @@ export const DOCTOR_ROWS = {
     "is not compacted automatically by any Keelson member, and no compaction was seen in the last hour",
     "set --quota-auto-compaction or --auto-compaction-retention on every member, unless a client compacts, as kube-apiserver does five minutes after its start",
   ],
+  RETENTION_PARTIAL: [
+    "warning",
+    "is compacted only by the leader's retention, and there is none on {members}",
+    "set the same --auto-compaction-retention on every member",
+  ],
   MAIN_THREAD_FREE: ["fine", `${MAIN_THREAD}, so more cores would not help`],
   MAIN_THREAD_STARVED: [
     "warning",

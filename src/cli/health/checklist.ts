@@ -13,6 +13,7 @@ const BUSY_PERCENT = 70;
 /** A main thread lacks a core if it waits for one this long. A shorter wait counts if the thread has no idle time. */
 const STARVED_PERCENT = 25;
 const STARVED_BUSY_PERCENT = 10;
+const RETENTION = "keelson_retention_auto_compaction";
 const WAIT_SECONDS = "keelson_main_thread_wait_seconds_total";
 const MAIN_THREAD_SECONDS = "keelson_main_thread_cpu_seconds_total";
 
@@ -31,10 +32,18 @@ export function backupCondition(survey: Survey): Condition | undefined {
 
 /** `pages` has each member's metrics, or "" if they could not be read. Nothing is claimed without any. */
 export function compactionCondition({ members }: Survey, pages: readonly string[]): Condition | undefined {
-  const compacts = (page: string): boolean =>
-    metricOf(page, "keelson_quota_auto_compaction") === 1 || metricOf(page, "keelson_retention_auto_compaction") === 1;
-  const automatic = members.filter((_, i) => compacts(pages[i])).map(nameOf);
-  if (automatic.length > 0) return condition("COMPACTED_BY_MEMBERS", { members: automatic });
+  const withSetting = (metric: string, value: number) => members.filter((_, i) => metricOf(pages[i], metric) === value);
+  const byQuota = withSetting("keelson_quota_auto_compaction", 1);
+  if (byQuota.length > 0) return condition("COMPACTED_BY_MEMBERS", { members: byQuota.map(nameOf) });
+  // Only the leader applies its retention, and any voter may become the leader.
+  const retaining = withSetting(RETENTION, 1);
+  const lacking = withSetting(RETENTION, 0).filter(({ isLearner }) => !isLearner);
+  if (retaining.length > 0 && lacking.length > 0) {
+    return condition("RETENTION_PARTIAL", { members: lacking.map(nameOf) });
+  }
+  if (retaining.some(({ id, response }) => response?.leader === id)) {
+    return condition("COMPACTED_BY_MEMBERS", { members: retaining.map(nameOf) });
+  }
   const isExplained = members.some(({ conditions }) => find(conditions, "COMPACTION_DENIED"));
   if (isExplained || pages.every((page) => page === "")) return undefined;
   const lastSeconds = Math.max(...pages.map((page) => metricOf(page, "etcd_debugging_mvcc_db_compaction_last") || 0));

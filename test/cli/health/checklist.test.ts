@@ -54,12 +54,23 @@ test("a member that is short of disk space gets one remedy, which is not more me
 });
 
 test.each([
-  ["keelson_retention_auto_compaction 1", "COMPACTED_BY_MEMBERS"],
+  ["keelson_quota_auto_compaction 1", "COMPACTED_BY_MEMBERS"],
   [`etcd_debugging_mvcc_db_compaction_last ${Math.floor(Date.now() / 1000) - 240}`, "COMPACTED_BY_OTHERS"],
   ["etcd_debugging_mvcc_db_compaction_last 1000", "COMPACTION_ABSENT"],
   ["", undefined],
 ])("doctor judges the compaction by the metrics %j", (page, code) => {
   expect(compactionCondition(surveyOf(THREE), ["", page, ""])?.code).toBe(code as never);
+});
+
+test.each([
+  [[1, 1, 1], "COMPACTED_BY_MEMBERS"],
+  [[0, 0, 1], "RETENTION_PARTIAL"],
+  [[1, 1, 0], "RETENTION_PARTIAL"],
+  [[undefined, 1, 1], "COMPACTION_ABSENT"],
+  [[0, 0, 0], "COMPACTION_ABSENT"],
+])("doctor judges the retentions %j, of which only the first, the leader's, has an effect", (retentions, code) => {
+  const pages = retentions.map((one) => one === undefined ? "etcd" : `keelson_retention_auto_compaction ${one}`);
+  expect(compactionCondition(surveyOf(THREE), pages)?.code).toBe(code as never);
 });
 
 test.each([
