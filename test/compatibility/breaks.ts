@@ -37,6 +37,7 @@ export const BREAKS: readonly Break[] = [
   { title: "`export` replaces a JSON export only with `--force`." },
   { title: "A page's write can fail just after another member has crashed." },
   { title: "`keelson put` refuses arguments after the value." },
+  { title: "`history` covers the Secrets of Kubernetes." },
   { title: "`namespace create --role` refuses a prefix that has history but no current key." },
   { title: "An empty member reads its backup before it founds a cluster." },
   { title: "An unrelated timeline neither replaces nor expires an older one." },

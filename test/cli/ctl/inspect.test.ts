@@ -89,6 +89,15 @@ test("history decodes the objects of Kubernetes, and covers a Secret until it is
   }
 });
 
+test("history -w json omits the value of a Secret, text or binary, until it is asked for", async () => {
+  await etcd.put("/registry/secrets/json/binary", Uint8Array.of(0xff));
+  await etcd.put("/registry/secrets/json/text", "hunter2");
+  const args = ["history", "/registry/secrets/json/", "--prefix"];
+  expect((await ctl(...args, "-w", "json")).out).not.toContain('"value');
+  expect(await json(...args)).toMatchObject([{ omitted: "secret", version: 1 }, { omitted: "secret" }]);
+  expect(await json(...args, "--reveal")).toMatchObject([{ value: "hunter2" }, { valueBase64: "/w==" }]);
+});
+
 test("history --diff shows what each change did, as far as the history has it", async () => {
   const first = await etcd.put("conf", '{"a":1,"b":2}');
   await etcd.put("conf", '{"a":1,"b":3}');

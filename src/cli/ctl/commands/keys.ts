@@ -206,7 +206,7 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
   }, {
     name: "reveal",
     kind: "bool",
-    usage: "decode the Secrets of Kubernetes too",
+    usage: "show the Secrets of Kubernetes too",
   }],
   run: async (invocation) => (await import("../inspect/history.ts")).history(invocation),
 }, {

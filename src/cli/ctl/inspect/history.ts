@@ -11,7 +11,7 @@ import type { Invocation } from "../../../terminal/command_line/mod.ts";
 import { differenceFields, differenceText, readDifference } from "./change_difference.ts";
 import { limitOf, openInspection, openListing, PAGE_MAX, show } from "./listing.ts";
 import { type Changes, prefixChanges } from "./prefix_changes.ts";
-import { decodedField, excerptOf } from "./value_text.ts";
+import { entryFields, excerptOf } from "./value_text.ts";
 
 export async function history(invocation: Invocation): Promise<void> {
   const { arguments: [text], flags, console } = invocation;
@@ -37,8 +37,7 @@ function showChanges(session: Session, { flags, console }: Invocation, changes: 
   const revealsSecrets = flags.boolean("reveal");
   const listed = changes.map((change) => ({
     ...headOf(change),
-    ...change.is_delete ? isPrefix && keyField(change.kv!) : new Entry(change.kv!).toJSON(),
-    ...decodedField(change.kv!, revealsSecrets),
+    ...change.is_delete ? isPrefix && keyField(change.kv!) : entryFields(change.kv!, revealsSecrets),
   }));
   const rows = listed.map(({ type, revision, time }, i) => [
     String(revision),

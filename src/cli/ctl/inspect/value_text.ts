@@ -6,6 +6,7 @@ import { formatSize } from "../../../base/text/size.ts";
 import { isSecret } from "../../../client/inspect/mod.ts";
 import { kubernetesText } from "../../../client/kubernetes/mod.ts";
 import type { KeyValue } from "../../../client/messages/mod.ts";
+import { Entry } from "../../../client/mod.ts";
 
 /** Bytes of a value that a line shows. */
 const EXCERPT_SIZE = 200;
@@ -23,7 +24,9 @@ export function excerptOf(kv: KeyValue, revealsSecrets: boolean): string {
   return shown.length > EXCERPT_SIZE ? `${text}... (${formatSize(kv.value.length)})` : text;
 }
 
-/** Returns the JSON field with the YAML of a Kubernetes object, or no field for any other value. */
-export function decodedField(kv: KeyValue, revealsSecrets: boolean): { readonly decoded?: string } {
-  return { decoded: isCovered(kv, revealsSecrets) ? undefined : kubernetesText(kv.value) };
+/** Returns the JSON form of an Entry, with the YAML of a Kubernetes object. A covered Secret has no value. */
+export function entryFields(kv: KeyValue, revealsSecrets: boolean): object {
+  const fields = new Entry(kv).toJSON();
+  if (isCovered(kv, revealsSecrets)) return { ...fields, value: undefined, valueBase64: undefined, omitted: "secret" };
+  return { ...fields, decoded: kubernetesText(kv.value) };
 }
