@@ -154,7 +154,7 @@ function Largest({ prefix }: { readonly prefix: string }) {
         Counted at {time(startMs)}
         {!who.value!.is_admin && ", among the keys that you may read"}.
         {response?.uses.length === Number(ROWS_MAX) &&
-          ` Only the ${ROWS_MAX} largest entries are listed. Among thousands, their sizes are lower bounds.`}
+          ` Only the ${ROWS_MAX} largest entries are listed.`}
       </p>
       {isOutdated && (
         <p role="status">

@@ -37,12 +37,13 @@ export interface SpaceProgress {
 
 type Counter = { -readonly [Field in keyof SpaceUse]: SpaceUse[Field] };
 
-/** Reading a row costs several units of a job's budget. */
-const ROWS_PER_STEP = JOB_STEP_BUDGET / 8;
+/** Counting a row costs several times as much as the walk charges for visiting it. */
+const STEP_BUDGET = JOB_STEP_BUDGET / 4;
 
 /**
- * Measures space in one pass over the history. With too many folders, the smaller half is periodically forgotten, so
- * the sizes are lower bounds. `endOf` returns where the name of a key's folder ends, or undefined if it is in none.
+ * Measures space in one pass over the history, in the order of the keys. So a folder is complete before the next begins,
+ * and forgetting the smaller ones changes neither the largest nor their sizes. `endOf` returns where the name of a key's
+ * folder ends, or undefined if it is in none.
  */
 export function* measureSpace(
   reader: Pick<Reader, "store" | "spans">,
@@ -50,29 +51,24 @@ export function* measureSpace(
   endOf: typeof folderEnd = measuredEnd,
 ): Generator<SpaceProgress, void, undefined> {
   const { prefix, delimiter, limit } = query;
+  const { store } = reader;
   const record = new RecordView();
   const total = counterOf(prefix, true);
   let counters = new Map<string, Counter>();
   const largest = (count: number) =>
     [...counters].sort(([, a], [, b]) => b.liveSize + b.historySize - a.liveSize - a.historySize).slice(0, count);
   const uses = () => largest(limit).map(([, counter]) => counter);
-  const totalRevisions = reader.store.sizes().rowCount;
-  const { endRow } = reader.store;
+  const totalRevisions = store.sizes().rowCount;
+  const walk = store.walkRows(prefix);
   let countedRevisions = 0;
-  let row = 0;
-  for (;;) {
-    const { store } = reader;
+  // The count begins again if a snapshot replaces the store.
+  while (reader.store === store) {
     const readable = clip(reader.spans(), prefixSpan(prefix));
-    for (let visited = 0; visited < ROWS_PER_STEP; visited++) {
-      row = store.nextRow(row);
-      // A snapshot may have replaced the store by one with fewer rows.
-      if (row >= Math.min(endRow, store.endRow)) {
-        return yield { countedRevisions, totalRevisions: countedRevisions, uses, total };
-      }
-      countedRevisions++;
+    walk.step(STEP_BUDGET, (row) => {
       store.readHead(row, record);
       const key = record.bytes.subarray(record.keyStart, record.keyEnd);
-      if (!includes(readable, key)) continue;
+      if (!includes(readable, key)) return;
+      countedRevisions++;
       const end = endOf(key, prefix.length, delimiter);
       const name = key.subarray(prefix.length, end);
       const id = latin1(name);
@@ -83,9 +79,13 @@ export function* measureSpace(
       }
       const size = store.chargedSizeOf(row);
       for (const one of [counter, total]) add(one, size, store.isLive(row));
+    });
+    if (walk.isDone || readable.length === 0) {
+      return yield { countedRevisions, totalRevisions: countedRevisions, uses, total };
     }
     yield { countedRevisions, totalRevisions: Math.max(totalRevisions, countedRevisions), uses, total };
   }
+  yield* measureSpace(reader, query, endOf);
 }
 
 /** Like `folderEnd`, but truncates a very long name, which then stands for all keys with that prefix. */

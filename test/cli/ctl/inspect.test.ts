@@ -46,6 +46,16 @@ test("space puts the history of one key before larger current values", async () 
   expect(await ctl("space", "--limit=0")).toMatchObject({ out: "", error: expect.stringContaining("1 and 1000") });
 });
 
+test("space finds a key whose small revisions lie between thousands of larger keys", async () => {
+  const put = (key: string, size: number) => ({ request_put: { key: utf8(key), value: new Uint8Array(size) } });
+  for (let round = 0; round < 90; round++) {
+    const others = Array.from({ length: 100 }, (_, i) => put(`many/${i}-${round}`, 4000));
+    await etcd.call(KV.txn, { success: [put("many/5", 1), ...others] });
+  }
+  const { items } = await json("space", "many/", "-r", "--limit=1");
+  expect(items).toMatchObject([{ name: "many/5", keys: 1, oldRevisions: 89 }]);
+}, 30_000);
+
 test("locks names the holder and the waiters, and no holder behind an older key", async () => {
   await enqueue("deploy", 0x22n, "first");
   await enqueue("deploy", 0x11n);

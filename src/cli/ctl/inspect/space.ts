@@ -37,11 +37,10 @@ export async function space(invocation: Invocation): Promise<void> {
   const header = ["size", "current", "history", "keys", "old revisions", "name"];
   showTitled(session, console, { items, total: all, otherBytes }, header, rows);
   if (otherBytes === 0) return;
-  const note = "Among thousands of rows, the sizes shown are lower bounds.";
-  console.error(`Another ${formatSize(otherBytes)} is not listed; see --limit. ${note}\n`);
+  console.error(`Another ${formatSize(otherBytes)} is not listed; see --limit.\n`);
 }
 
-/** The member scans its whole history, and reports progress meanwhile. So only an explicit --command-timeout applies. */
+/** The member scans the prefix's history, and reports progress meanwhile. So only an explicit --command-timeout applies. */
 async function measure(session: Session, request: Partial<SpaceRequest>): Promise<SpaceResponse> {
   const options = session.settings.isCommandTimeoutSet ? session.deadline() : {};
   for await (const response of session.caller.stream(Inspect.space, request, options)) {
