@@ -32,7 +32,8 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
   const { trouble } = serving.leaseDuties.record;
   const entryCount = raft.commitIndex - replica.appliedIndex;
   const isCurrent = !impairments.has("STARTING");
-  const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX);
+  const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX)
+    .map(({ prefix, size }) => `${prefix === "" ? "keys without a slash" : prefix} (${formatSize(size)})`);
   const detailed = [
     raft.leader === 0n && conditionOf("NO_LEADER"),
     ...serving.facade.alarms.map(({ memberId, name }) =>
@@ -54,7 +55,7 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
     space.monitor.warningRatio > 0 && quota.usedRatio >= QUOTA_WARNING_RATIO && condition("QUOTA_LOW", {
       percent: Math.floor(quota.usedRatio * 100),
       quotaBytes: quota.limit,
-      prefixes: prefixes.length > 0 ? prefixes.map(({ prefix, size }) => `${prefix} (${formatSize(size)})`) : undefined,
+      prefixes: prefixes.length > 0 ? prefixes : undefined,
     }),
     // The state of a member that still catches up may be empty, and would show authentication as disabled.
     ...isCurrent ? guestConditions(auth, common.membership, options) : [],

@@ -164,7 +164,7 @@ export const MEMBER_ROWS = {
   ],
   QUOTA_LOW: [
     "warning",
-    "uses {percent} % of its quota of {quotaBytes}[, most of it under {prefixes}]",
+    "uses {percent} % of its quota of {quotaBytes}[, most of it in {prefixes}]",
     `${FREE_QUOTA}. Or raise --quota-backend-bytes`,
   ],
   COMPACTION_DENIED: [

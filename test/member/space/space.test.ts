@@ -185,6 +185,9 @@ describe("warnings", () => {
     ]);
     expect(server.member.space.warningRatio).toBe(0.8);
     expect(server.member.space.largestPrefixes.map(({ prefix }) => prefix)).toEqual(["a/events/", "a/pods/", ""]);
+    expect(server.member.conditions.find(({ code }) => code === "QUOTA_LOW")!.text).toEndWith(
+      "most of it in a/events/ (60 kB), a/pods/ (10 kB), keys without a slash (10 kB)",
+    );
     await put("flat/b", 11_000);
     await server.clock.advance(5000);
     expect(warned()).toEqual([80, 91]);
