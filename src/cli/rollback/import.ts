@@ -9,7 +9,7 @@ import { systemDisk } from "../../io/system/mod.ts";
 import type { Source, Stored } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
-import { readPrefix, refuseDoubt } from "../target.ts";
+import { readPrefix } from "../target.ts";
 import { prefixName, readWriteOptions } from "./arguments.ts";
 import { type OpenExport, openExport } from "./export_file.ts";
 import { asCommandError } from "./failure.ts";
@@ -37,10 +37,6 @@ export async function importFile(invocation: Invocation): Promise<number> {
     file = await systemDisk.open(path);
     const head = await openExport(file);
     const { foreign } = head;
-    // This does not wait for the plan: if the remaining keys are all unchanged, the import would report success.
-    if (head.isCutShort) {
-      refuseDoubt(invocation, `${path} was cut short: it lacks the line "${END_LINE}". Copy or export it again.`);
-    }
     if (foreign !== undefined && newPrefix === undefined && flags.boolean("prune")) {
       throw badArguments(
         `${path} (${foreign.name}) names no prefix, so it is unclear which keys --prune should delete\n` +
@@ -71,6 +67,9 @@ export async function importFile(invocation: Invocation): Promise<number> {
         prunedTo: flags.boolean("prune") ? source : undefined,
         renamedFrom: equalBytes(prefix, head.prefix) ? undefined : head.prefix,
         isFile: true,
+        sourceDoubts: head.isCutShort
+          ? [`${path} was cut short: it lacks the line "${END_LINE}". Copy or export it again.`]
+          : [],
         doubts: ({ summary: { delete: deleted, update, unchanged } }) => [
           ...foreign?.doubts ?? [],
           ...newPrefix && foreign ? joinDoubts(newPrefix, foreign.keys) : [],

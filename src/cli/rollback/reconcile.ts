@@ -64,8 +64,7 @@ async function perform(run: Run): Promise<number> {
   const plan = await preview(run);
   const findings = await checkPlan(session.caller, plan, task);
   const obstacles = flags.boolean("skip-checks") ? [] : findings.obstacles;
-  const isAccepted = task.doubts === undefined || flags.boolean("force") || plan.changeCount === 0;
-  const doubts = isAccepted ? [] : [...await task.doubts!(plan), ...findings.doubts];
+  const doubts = flags.boolean("force") ? [] : await doubtsOf(task, plan, findings.doubts);
   const interrupted = plan.changeCount === 0 ? [] : await files.interrupted(run.signal);
   const warnings = [...findings.warnings, ...interrupted.map((path) => interruptedText(invocation, path))];
   for (const warning of warnings) console.error(`Warning: ${warning}\n`);
@@ -105,6 +104,12 @@ async function perform(run: Run): Promise<number> {
         ])
       }`,
   );
+}
+
+/** Returns every doubt that --force would waive, so that one refusal shows them all. */
+async function doubtsOf(task: Task, plan: Plan, found: readonly string[]): Promise<string[]> {
+  const ofPlan = task.doubts === undefined || plan.changeCount === 0 ? [] : [...await task.doubts(plan), ...found];
+  return [...task.sourceDoubts ?? [], ...ofPlan];
 }
 
 function interruptedText(invocation: Invocation, path: string): string {

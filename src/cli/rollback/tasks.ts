@@ -41,6 +41,8 @@ export interface Task extends PrefixOrigin {
    * method, since the user has already accepted the plan's prefix.
    */
   doubts?(plan: Plan): readonly string[] | Promise<readonly string[]>;
+  /** Doubts about the source itself. They apply even if the plan changes nothing, which would look like success. */
+  readonly sourceDoubts?: readonly string[];
   /** The command to suggest for restoring the namespace definitions too, if the source has any. */
   readonly reservedWords?: readonly string[];
   /** The command to suggest with --overwrite after a conflict. The default is `rollback --continue`. */

@@ -173,6 +173,15 @@ test("a YAML export that was cut short is imported only with --force, also if no
   expect((await run("import --yes --prune --force", path)).out).toContain("1 deleted");
 });
 
+test("one refusal lists that an export was cut short, and the doubts about its plan", async () => {
+  const path = join(directory, "doubts.yaml");
+  for (const key of ["/doubts/a", "/doubts/b"]) await etcd.put(key, "value");
+  await run("export --prefix /doubts/", path);
+  writeFileSync(path, readFileSync(path, "utf8").split("  /doubts/b")[0].replace("/doubts/a", "/doubts//a"));
+  const refusal = expect.stringMatching(/cut short[^]*has an empty segment[^]*--force/);
+  expect(await run("import --yes --prune", path)).toMatchObject({ code: 1, error: refusal });
+});
+
 test("a rollback from an export file names the command that reads it", async () => {
   const path = join(directory, "mistaken.export");
   await etcd.put("/m/a", "1");
