@@ -1939,14 +1939,15 @@ message Phases {
 }
 
 message TopRequest {
-  // The maximum number of clients, and of keys and prefixes. Default: 10, at most 100.
+  // The maximum number of clients, and of keys and prefixes, apart from the remainders. Default: 10, at most 100.
   int64 limit = 1;
 }
 
 message TopResponse {
-  // The clients with the largest share of any total, the most active first.
+  // The busiest clients of each column, the most active first. A last item has the remainder, if there is one.
   repeated Load clients = 1;
   // The same for keys and prefixes. A prefix leaves out the load of the items below it, so no load appears twice.
+  // The remainder has the empty prefix.
   repeated Load keys = 2;
   // The load of all clients.
   Load total = 3;
@@ -1967,6 +1968,8 @@ enum LoadKind {
   LOAD_KIND_ADDRESS = 2;
   LOAD_KIND_KEY = 3;
   LOAD_KIND_PREFIX = 4;
+  // The sum of the clients that are not listed. It has no name.
+  LOAD_KIND_OTHER_CLIENTS = 5;
 }
 
 // The load of one client, key or prefix. All figures but \`watchers\` are per second. The keys of a transaction share its

@@ -1,8 +1,15 @@
 /** keelson.v1.Inspect/Top: sums the loads that the members measure, and chooses the rows that explain them. */
 
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { nameOf } from "../../cluster/membership/mod.ts";
-import type { Load, TopRequest, TopResponse, TopResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import {
+  type Load,
+  LoadKind,
+  LoadSchema,
+  type TopRequest,
+  type TopResponse,
+  type TopResponseSchema,
+} from "../../gen/keelson/v1/inspect_pb.ts";
 import {
   addFigures,
   ALL_KEYS,
@@ -10,10 +17,10 @@ import {
   type Figures,
   figuresOf,
   folderOf,
+  LOAD_COLUMNS,
   loadOf,
   type Member,
   noFigures,
-  shareOf,
   type Subject,
   subjectOf,
 } from "../../member/mod.ts";
@@ -21,8 +28,10 @@ import type { ResponseStream } from "../implementation.ts";
 
 const ROWS_DEFAULT = 10;
 const ROWS_MAX = 100;
-/** A key or prefix gets a row if it has this share of a total, apart from the rows below it. */
+/** A key or prefix needs at least this share of a column for a row, apart from the rows below it. */
 const ROW_SHARE_MIN = 0.04;
+/** While there are too many rows, the share that one column requires grows by this factor. */
+const ROW_SHARE_GROWTH = 1.25;
 /** A smaller share is what rounding leaves of a subtraction. */
 const ROUNDING_SHARE = 1e-9;
 
@@ -51,12 +60,10 @@ export async function* top(
 export function topOf(reports: readonly TopResponse[], rowCount: number): Top {
   const total = noFigures();
   for (const report of reports) addFigures(total, report.total ?? noFigures());
-  const rowsOf = (table: Map<Subject, Figures>): Load[] =>
-    busiestOf(table, total, rowCount).map(([subject, figures]) => loadOf(subject, figures)).sort(byActivity);
   return {
     total,
-    clients: rowsOf(sumOf(reports.flatMap(({ clients }) => clients))),
-    keys: rowsOf(explainingRows(sumOf(reports.flatMap(({ keys }) => keys)), total)),
+    clients: clientRows(sumOf(reports.flatMap(({ clients }) => clients)), total, rowCount),
+    keys: keyRows(sumOf(reports.flatMap(({ keys }) => keys)), rowCount),
     isEstimate: reports.some(({ isEstimate }) => isEstimate),
   };
 }
@@ -70,26 +77,65 @@ function sumOf(loads: readonly Load[]): Map<Subject, Figures> {
   return table;
 }
 
+function clientRows(table: Map<Subject, Figures>, total: Figures, rowCount: number): Load[] {
+  const rows = busiestOf(table, rowCount).map(([subject, figures]) => loadOf(subject, figures)).sort(byActivity);
+  const rest = remainderOf(total, rows);
+  return rest === undefined ? rows : [...rows, create(LoadSchema, { kind: LoadKind.OTHER_CLIENTS, ...rest })];
+}
+
+/**
+ * Returns the most detailed rows that fit. If there are too many, the column that causes the most requires a larger
+ * share, which merges its rows into their prefixes. So no load is dropped, and no column displaces another.
+ */
+function keyRows(tree: Map<Subject, Figures>, rowCount: number): Load[] {
+  const total = tree.get(ALL_KEYS) ?? noFigures();
+  const minimums = addFigures(noFigures(), total, ROW_SHARE_MIN);
+  const candidates = new Map([...tree].filter(([subject, whole]) => subject !== ALL_KEYS && reaches(whole, minimums)));
+  let found = explainingRows(candidates, minimums);
+  while (found.length > rowCount) {
+    const counts = LOAD_COLUMNS.map((column) => found.filter((row) => reachesIn(column, row, minimums)).length);
+    minimums[LOAD_COLUMNS[counts.lastIndexOf(Math.max(...counts))]] *= ROW_SHARE_GROWTH;
+    found = explainingRows(candidates, minimums);
+  }
+  const rows = found.sort(byActivity);
+  const rest = remainderOf(total, rows);
+  return rest === undefined ? rows : [...rows, loadOf(ALL_KEYS, rest)];
+}
+
 /**
  * Finds the hierarchical heavy hitters in a table whose prefixes include all that is below them. A hot key gets a row. A
  * prefix gets one for the load that no row below it explains, if that is large enough. So the rows are as deep as the
  * load is concentrated, and no load is in two of them.
  */
-function explainingRows(tree: Map<Subject, Figures>, total: Figures): Map<Subject, Figures> {
-  const rows = new Map<Subject, Figures>();
+function explainingRows(tree: Map<Subject, Figures>, minimums: Figures): Load[] {
+  const rows: Load[] = [];
   const explained = new Map<Subject, Figures>();
   // A key precedes the prefix of the same name, which is its folder if it ends in a slash.
   for (const subject of [...tree.keys()].sort((a, b) => b.length - a.length || (a < b ? -1 : 1))) {
     const whole = tree.get(subject)!;
     const below = explained.get(subject) ?? noFigures();
     const rest = addFigures({ ...whole }, below, -1);
-    const isRow = shareOf(rest, total) >= (subject === ALL_KEYS ? ROUNDING_SHARE : ROW_SHARE_MIN);
-    if (isRow) rows.set(subject, rest);
+    const isRow = reaches(rest, minimums);
+    if (isRow) rows.push(loadOf(subject, rest));
     let folder = folderOf(subject);
     while (folder !== undefined && !tree.has(folder)) folder = folderOf(folder);
     if (folder !== undefined) addFigures(figuresOf(explained, folder), isRow ? whole : below);
   }
   return rows;
+}
+
+/** Returns what the rows leave of the total, or undefined if that is nothing. */
+function remainderOf(total: Figures, rows: readonly Figures[]): Figures | undefined {
+  const rest = rows.reduce((left, row) => addFigures(left, row, -1), { ...total });
+  return reaches(rest, addFigures(noFigures(), total, ROUNDING_SHARE)) ? rest : undefined;
+}
+
+function reaches(figures: Figures, minimums: Figures): boolean {
+  return LOAD_COLUMNS.some((column) => reachesIn(column, figures, minimums));
+}
+
+function reachesIn(column: keyof Figures, figures: Figures, minimums: Figures): boolean {
+  return minimums[column] > 0 && figures[column] >= minimums[column];
 }
 
 function byActivity(a: Load, b: Load): number {

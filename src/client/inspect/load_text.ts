@@ -5,7 +5,7 @@ import { formatSize } from "../../base/text/size.ts";
 import type { Load, TopResponse } from "../messages/mod.ts";
 
 /** The names of the values of keelson.v1.LoadKind. */
-export const LOAD_KINDS = ["unknown", "user", "address", "key", "prefix"] as const;
+export const LOAD_KINDS = ["unknown", "user", "address", "key", "prefix", "otherClients"] as const;
 export const LOAD_TITLES = ["Reads/s", "Writes/s", "Bytes/s", "Watchers", "Events/s", "Refusals/s"] as const;
 
 /** Returns a load's figures in the order of LOAD_TITLES. */
@@ -17,6 +17,7 @@ export function loadCells({ reads, writes, bytes, watchers, events, refusals }: 
 /** Returns a load's name, whatever bytes it has. A prefix ends in "*". */
 export function loadName({ kind, name }: Load): string {
   const text = keyText(name);
+  if (LOAD_KINDS[kind] === "otherClients") return "(other clients)";
   if (LOAD_KINDS[kind] === "user") return `user ${text}`;
   if (LOAD_KINDS[kind] !== "prefix") return text.replace(/\*$/, "\\x2a");
   return text === "" ? "(other keys)" : `${text}*`;

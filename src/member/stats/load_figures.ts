@@ -2,8 +2,9 @@
 
 import { latin1 } from "../../base/bytes.ts";
 
-/** See keelson.v1.Load. */
-export type Figures = Record<"reads" | "writes" | "bytes" | "watchers" | "events" | "refusals", number>;
+/** See keelson.v1.Load. If there are too few rows for all columns, the earlier ones are preferred. */
+export const LOAD_COLUMNS = ["writes", "reads", "bytes", "events", "refusals", "watchers"] as const;
+export type Figures = Record<typeof LOAD_COLUMNS[number], number>;
 
 /** Who or what a load is counted for: a letter for its kind, and then its name with one character for each byte. */
 export type Subject = `${SubjectKind}${string}`;
@@ -36,18 +37,6 @@ export function figuresOf(table: Map<Subject, Figures>, subject: Subject): Figur
   let figures = table.get(subject);
   if (figures === undefined) table.set(subject, figures = noFigures());
   return figures;
-}
-
-/** The largest fraction of any total that `part` has. One huge list thus counts as much as many small gets. */
-export function shareOf(part: Figures, total: Figures): number {
-  const share = (own: number, all: number): number => all > 0 ? own / all : 0;
-  return Math.max(
-    share(part.reads + part.writes, total.reads + total.writes),
-    share(part.bytes, total.bytes),
-    share(part.watchers, total.watchers),
-    share(part.events, total.events),
-    share(part.refusals, total.refusals),
-  );
 }
 
 /** Returns the key, or the longest prefix of all keys in the range. So each page of a list counts for its prefix. */

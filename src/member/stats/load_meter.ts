@@ -17,15 +17,15 @@ import {
   type Figures,
   figuresOf,
   folderOf,
+  LOAD_COLUMNS,
   noFigures,
-  shareOf,
   type Subject,
   SubjectKind,
   subjectOfKeys,
 } from "./load_figures.ts";
 import { LoadSampler } from "./load_sampler.ts";
 
-/** A member reports this many clients, and as many keys and prefixes: those with the largest share of its load. */
+/** A member reports this many clients, and as many keys and prefixes: the largest of each column. */
 const REPORTED_COUNT = 300;
 /** The most watchers of one stream whose keys are looked at. */
 const STREAM_WATCHERS_MAX = 16;
@@ -86,7 +86,7 @@ export class LoadWindow {
       }
     }
     const loadsOf = (table: Map<Subject, Figures>): Load[] =>
-      busiestOf(table, total, REPORTED_COUNT).map(([subject, figures]) => loadOf(subject, ratesOf(figures, seconds)));
+      busiestOf(table, REPORTED_COUNT).map(([subject, figures]) => loadOf(subject, ratesOf(figures, seconds)));
     const samplers = [this.smallCalls, this.largeCalls, this.responses, this.#streams];
     return create(TopResponseSchema, {
       total: ratesOf(total, seconds),
@@ -123,10 +123,22 @@ export class LoadMeter {
   }
 }
 
-/** Returns at most `count` entries, those with the largest share of `total` first. */
-export function busiestOf(table: Map<Subject, Figures>, total: Figures, count: number): [Subject, Figures][] {
-  const ranked = Array.from(table, (entry) => ({ entry, share: shareOf(entry[1], total) }));
-  return ranked.sort((a, b) => b.share - a.share).slice(0, count).map(({ entry }) => entry);
+/**
+ * Returns at most `count` entries. The columns take turns in choosing their next largest, so that idle watchers, for
+ * example, cannot displace the writers. Among equals, a prefix precedes what is below it.
+ */
+export function busiestOf(table: Map<Subject, Figures>, count: number): [Subject, Figures][] {
+  const rankings = LOAD_COLUMNS.map((column) =>
+    [...table].filter(([, figures]) => figures[column] > 0)
+      .sort(([a, ofA], [b, ofB]) => ofB[column] - ofA[column] || a.length - b.length)
+  );
+  const chosen = new Map<Subject, Figures>();
+  for (let rank = 0; rank < count; rank++) {
+    for (const ranking of rankings) {
+      if (rank < ranking.length && chosen.size < count) chosen.set(...ranking[rank]);
+    }
+  }
+  return [...chosen];
 }
 
 export function loadOf(subject: Subject, figures: Figures): Load {

@@ -58,6 +58,32 @@ test("of a million clients and keys a few thousand are kept, and the busy ones a
   expect(clients[0].writes).toBeWithin(200_000, 300_000);
 });
 
+test.each([10, 400])("%d idle watchers do not hide the writes, and the rows add up to the total", (watcherCount) => {
+  const window = new LoadWindow();
+  for (let i = 0; i < watcherCount; i++) {
+    window.count(`uidle-${i}`, [`k/config/${i}`], { ...noFigures(), watchers: 1 }, 1);
+  }
+  for (let i = 0; i < 500; i++) window.count(`uwriter-${i}`, [`k/t/${i % 20}/${i}`], { ...noFigures(), writes: 1 }, 1);
+  window.count("uwriter-rare", ["kflat"], { ...noFigures(), writes: 1 }, 1);
+  const { clients, keys } = create(TopResponseSchema, topOf([window.report(1)], 10));
+  expect(keys.map((row) => [nameOf(row), row.writes, row.watchers])).toEqual([
+    ["/t/*", 500, 0],
+    ["/config/*", 0, watcherCount],
+    ["*", 1, 0],
+  ]);
+  expect(clients.filter((row) => nameOf(row).startsWith("writer"))).toHaveLength(5);
+  expect(clients[10]).toMatchObject({ kind: LoadKind.OTHER_CLIENTS, writes: 496, watchers: watcherCount - 5 });
+});
+
+test("a hot key keeps its row while the rows of another column are merged", () => {
+  const window = new LoadWindow();
+  for (let i = 0; i < 10; i++) window.count("ua", [`k/config/${i}`], { ...noFigures(), watchers: 1 }, 1);
+  for (let i = 0; i < 100; i++) window.count("ua", [`k/t/${i < 6 ? "hot" : i}`], { ...noFigures(), writes: 1 }, 1);
+  const namesOf = (limit: number) => create(TopResponseSchema, topOf([window.report(1)], limit)).keys.map(nameOf);
+  expect(namesOf(10)).toEqual(["/t/*", "/t/hot", "/config/*"]);
+  expect(namesOf(1)).toEqual(["/t/*", "*"]);
+});
+
 test.each([
   ["a/b", "", "ka/b"],
   ["a/", "a0", "pa/"],
