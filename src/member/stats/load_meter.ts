@@ -23,12 +23,10 @@ import {
   SubjectKind,
   subjectOfKeys,
 } from "./load_figures.ts";
-import { LoadSampler } from "./load_sampler.ts";
+import { evenSample, LoadSampler } from "./load_sampler.ts";
 
 /** A member reports this many clients, and as many keys and prefixes: the largest of each column. */
 const REPORTED_COUNT = 300;
-/** The most watchers of one stream whose keys are looked at. */
-const STREAM_WATCHERS_MAX = 16;
 
 const KINDS: Readonly<Record<SubjectKind, LoadKind>> = {
   [SubjectKind.USER]: LoadKind.USER,
@@ -39,7 +37,7 @@ const KINDS: Readonly<Record<SubjectKind, LoadKind>> = {
 
 /** An open watch stream. Its client is resolved only when it is counted. */
 export interface MeteredStream {
-  readonly stream: Pick<WatchStream, "watcherCount" | "ranges">;
+  readonly stream: Pick<WatchStream, "watcherCount" | "rangesAt">;
   readonly client: () => Subject;
 }
 
@@ -49,7 +47,6 @@ export class LoadWindow {
   readonly smallCalls: LoadSampler = new LoadSampler();
   readonly largeCalls: LoadSampler = new LoadSampler();
   readonly responses: LoadSampler = new LoadSampler();
-  readonly #streams = new LoadSampler();
   readonly #clients = new Map<Subject, Figures>();
   readonly #keys = new Map<Subject, Figures>();
   #hasSkippedWatchers = false;
@@ -60,19 +57,26 @@ export class LoadWindow {
     for (const subject of keys) addFigures(figuresOf(this.#keys, subject), figures, weight / keys.length);
   }
 
-  countWatchers({ stream, client }: MeteredStream): void {
-    const { watcherCount } = stream;
-    const weight = watcherCount === 0 ? 0 : this.#streams.next();
-    if (weight === 0) return;
-    const keys: Subject[] = [];
-    for (const { key, rangeEnd } of stream.ranges()) {
-      if (keys.push(subjectOfKeys(key, rangeEnd)) === STREAM_WATCHERS_MAX) break;
+  /** Counts an even sample of the watchers of all streams. */
+  countWatchers(streams: ReadonlySet<MeteredStream>): void {
+    let watcherCount = 0;
+    for (const { stream } of streams) watcherCount += stream.watcherCount;
+    const sample = evenSample(watcherCount);
+    this.#hasSkippedWatchers = sample.length < watcherCount;
+    const figures = { ...noFigures(), watchers: 1 };
+    let start = 0;
+    let next = 0;
+    for (const { stream, client } of streams) {
+      const first = next;
+      const end = start + stream.watcherCount;
+      while (next < sample.length && sample[next] < end) next++;
+      if (next > first) {
+        const ranges = stream.rangesAt(sample.slice(first, next).map((position) => position - start));
+        const keys = ranges.map(({ key, rangeEnd }) => subjectOfKeys(key, rangeEnd));
+        this.count(client(), keys, figures, (next - first) * watcherCount / sample.length);
+      }
+      start = end;
     }
-    const hasMore = watcherCount > STREAM_WATCHERS_MAX;
-    this.#hasSkippedWatchers ||= hasMore;
-    // The watchers that were looked at stand for the others, so they must not be reported as hot keys.
-    const counted = hasMore ? keys.map((subject) => folderOf(subject) ?? subject) : keys;
-    this.count(client(), counted, { ...noFigures(), watchers: watcherCount }, weight);
   }
 
   /** Returns rates. Unlike in the response to a client, a prefix's figures include those of all that is below it. */
@@ -87,7 +91,7 @@ export class LoadWindow {
     }
     const loadsOf = (table: Map<Subject, Figures>): Load[] =>
       busiestOf(table, REPORTED_COUNT).map(([subject, figures]) => loadOf(subject, ratesOf(figures, seconds)));
-    const samplers = [this.smallCalls, this.largeCalls, this.responses, this.#streams];
+    const samplers = [this.smallCalls, this.largeCalls, this.responses];
     return create(TopResponseSchema, {
       total: ratesOf(total, seconds),
       clients: loadsOf(this.#clients),
@@ -116,7 +120,7 @@ export class LoadMeter {
       const startMs = this.#clock.monotonicMs();
       this.#clock.after(LOAD_WINDOW_MS, () => {
         this.window = this.#measuring = undefined;
-        for (const stream of this.streams) window.countWatchers(stream);
+        window.countWatchers(this.streams);
         resolve(window.report((this.#clock.monotonicMs() - startMs) / 1000));
       });
     });

@@ -36,3 +36,11 @@ export class LoadSampler {
     return weight;
   }
 }
+
+/**
+ * Chooses at most EXACT_COUNT of `count` items, one from each equal stretch, and returns their ascending positions.
+ */
+export function evenSample(count: number): number[] {
+  const length = Math.min(count, EXACT_COUNT);
+  return Array.from({ length }, (_, i) => Math.floor((i + i * GOLDEN % 1) * count / length));
+}

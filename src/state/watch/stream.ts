@@ -147,6 +147,21 @@ export class WatchStream {
     }
   }
 
+  /** Returns the keys of the watchers at ascending `positions`, without the cost of `ranges` for the others. */
+  rangesAt(positions: readonly number[]): WatchedRange[] {
+    const ranges: WatchedRange[] = [];
+    let position = 0;
+    let next = 0;
+    for (const watcher of this.#client.watchers.values()) {
+      for (; next < positions.length && positions[next] === position; next++) {
+        const range = this.#hub.rangeOf(watcher);
+        if (range !== undefined) ranges.push(range);
+      }
+      position++;
+    }
+    return ranges;
+  }
+
   /** The keys of the watcher whose response is the next, if it has events. They are valid until the hub changes. */
   get nextRange(): WatchedRange | undefined {
     const watcher = this.#client.outbox.nextRecipient;

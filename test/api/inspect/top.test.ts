@@ -3,6 +3,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { topOf } from "../../../src/api/inspect/top.ts";
 import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Inspect, type Load, LoadKind, TopResponseSchema } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { noFigures, subjectOfKeys } from "../../../src/member/mod.ts";
 import { LoadWindow } from "../../../src/member/stats/load_meter.ts";
@@ -126,4 +127,21 @@ test("only an administrator sees the load, in which a client is its user and a d
   await member.clock.advance(2000);
   const row = (await measured.next())!.clients.find(({ name }) => latin1(name) === "alice");
   expect(row).toMatchObject({ kind: LoadKind.USER, writes: 0.5, refusals: 0.5 });
+});
+
+test("the watchers of a long stream are sampled evenly", async () => {
+  const member = await TestMember.start();
+  const watching = member.stream(Watch.method.watch);
+  for (let i = 0; i < 2000; i++) {
+    const folder = i < 16 ? "config" : i % 2 === 0 ? "jobs" : "pods";
+    watching.send({ requestUnion: { case: "createRequest", value: { key: utf8(`/${folder}/${i}`) } } });
+    await watching.next();
+  }
+  const measured = member.stream(top, {});
+  await member.clock.advance(2000);
+  const { keys, total, isEstimate } = (await measured.next())!;
+  expect([total!.watchers, isEstimate]).toEqual([2000, true]);
+  for (const name of ["/jobs/*", "/pods/*"]) {
+    expect(keys.find((row) => nameOf(row) === name)?.watchers).toBeWithin(950, 1050);
+  }
 });
