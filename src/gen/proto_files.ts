@@ -1977,9 +1977,9 @@ enum LoadKind {
 message Load {
   LoadKind kind = 1;
   bytes name = 2;
-  // Calls that only read, including the start of each stream.
+  // Calls that only read, including the start of a stream, and the requests on a watch stream.
   double reads = 3;
-  // All other calls.
+  // All other calls, and each renewal of a lease.
   double writes = 4;
   // The size of requests, responses and events.
   double bytes = 5;

@@ -1,10 +1,18 @@
-/** Counts a sample of the calls for `keelson top`, while a measurement runs. Watches count their own events. */
+/** Counts a sample of the calls for `keelson top`, while a measurement runs. Watches count their own messages. */
 
 import { attempt } from "../../base/errors/attempt.ts";
 import { WIRE_BYTES, wireTag } from "../../base/varint.ts";
 import { KV, RangeRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../gen/etcdserverpb/maintenance_pb.ts";
-import { type Caller, type Figures, type LoadMeter, noFigures, type Subject, subjectOfKeys } from "../../member/mod.ts";
+import {
+  type Caller,
+  type Figures,
+  type LoadMeter,
+  type LoadWindow,
+  noFigures,
+  type Subject,
+  subjectOfKeys,
+} from "../../member/mod.ts";
 import {
   type Code,
   ForwardedStreamCall,
@@ -29,6 +37,11 @@ const RESULT_STREAM_PATHS = [pathOf(KV.method.rangeStream), pathOf(Maintenance.m
 
 export function withLoadCounting(methods: readonly ServiceMethod[], meter: LoadMeter): ServiceMethod[] {
   return methods.map((method): ServiceMethod => {
+    if (method.kind === "bidi_streaming" && method.effect === "renewal") {
+      const handle = (call: EitherCall, request: Uint8Array, caller: Caller) =>
+        method.handle(new CountedRenewals(call as StreamCall, meter, caller), request, caller);
+      return { ...method, handle };
+    }
     const isRange = method.path === RANGE_PATH;
     const isResultStream = RESULT_STREAM_PATHS.includes(method.path);
     const handleCounted = (call: EitherCall, request: Uint8Array, caller: Caller, weight: number) => {
@@ -143,5 +156,41 @@ class CountedStreamCall extends ForwardedStreamCall {
   override fail(code: Code, message: string, details?: Uint8Array): void {
     if (!this.isClosed) this.#sample.count({ refusals: 1 });
     super.fail(code, message, details);
+  }
+}
+
+/** A stream of renewals is usually older than the measurement, so its messages are counted instead of its start. */
+class CountedRenewals extends ForwardedStreamCall {
+  readonly #meter: LoadMeter;
+  readonly #caller: Caller;
+
+  constructor(call: StreamCall, meter: LoadMeter, caller: Caller) {
+    super(call);
+    this.#meter = meter;
+    this.#caller = caller;
+  }
+
+  override onMessage(listener: (message: Uint8Array) => void): void {
+    super.onMessage((message) => {
+      const { window } = this.#meter;
+      if (window !== undefined) this.#count(window, { writes: 1, bytes: message.length }, window.smallCalls.next());
+      listener(message);
+    });
+  }
+
+  override send(message: Uint8Array): boolean {
+    const { window } = this.#meter;
+    if (window !== undefined) this.#count(window, { bytes: message.length }, window.responses.next());
+    return super.send(message);
+  }
+
+  override fail(code: Code, message: string, details?: Uint8Array): void {
+    const { window } = this.#meter;
+    if (window !== undefined && !this.isClosed) this.#count(window, { refusals: 1 }, window.responses.next());
+    super.fail(code, message, details);
+  }
+
+  #count(window: LoadWindow, figures: Partial<Figures>, weight: number): void {
+    if (weight > 0) window.count(clientOf(this, this.#caller), [], { ...noFigures(), ...figures }, weight);
   }
 }

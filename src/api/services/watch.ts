@@ -220,6 +220,13 @@ class WatchSession implements WatchOwner {
     return message;
   }
 
+  #countRequest(window: LoadWindow, request: WatchRequest, bytes: Uint8Array): void {
+    const weight = window.smallCalls.next();
+    if (weight === 0) return;
+    const keys = request.kind === "create" ? [subjectOfKeys(request.create.key, request.create.rangeEnd)] : [];
+    window.count(this.#metered.client(), keys, { ...noFigures(), reads: 1, bytes: bytes.length }, weight);
+  }
+
   /**
    * Takes a response that is not copied. It stays in the memory of the outbox until it is sent, so a watcher near its
    * memory limit neither waits for the budget nor holds any of it while its client pauses.
@@ -238,6 +245,7 @@ class WatchSession implements WatchOwner {
   take(request: WatchRequest, bytes: Uint8Array): void {
     const { clock, metrics } = this.#host;
     const startMs = clock.monotonicMs();
+    if (this.#meter.window !== undefined) this.#countRequest(this.#meter.window, request, bytes);
     switch (request.kind) {
       case "create":
         this.#create(request.create, bytes);

@@ -3,6 +3,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { topOf } from "../../../src/api/inspect/top.ts";
 import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Inspect, type Load, LoadKind, TopResponseSchema } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { noFigures, subjectOfKeys } from "../../../src/member/mod.ts";
@@ -144,4 +145,19 @@ test("the watchers of a long stream are sampled evenly", async () => {
   for (const name of ["/jobs/*", "/pods/*"]) {
     expect(keys.find((row) => nameOf(row) === name)?.watchers).toBeWithin(950, 1050);
   }
+});
+
+test("the messages on streams that are older than the measurement are counted", async () => {
+  const member = await TestMember.start();
+  await member.call(Lease.method.leaseGrant, { ID: 1n, TTL: 60n });
+  const renewing = member.stream(Lease.method.leaseKeepAlive);
+  const watching = member.stream(Watch.method.watch);
+  const measured = member.stream(top, {});
+  await member.clock.advance(100);
+  for (let i = 0; i < 10; i++) renewing.send({ ID: 1n });
+  for (let i = 0; i < 4; i++) watching.send({ requestUnion: { case: "createRequest", value: { key: utf8("a") } } });
+  await member.clock.advance(1900);
+  const { total, keys } = (await measured.next())!;
+  expect(total).toMatchObject({ writes: 5, reads: 2 });
+  expect(keys.map((row) => [nameOf(row), row.reads])).toEqual([["a", 2]]);
 });

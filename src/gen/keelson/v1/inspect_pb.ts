@@ -1752,14 +1752,14 @@ export type Load = Message<"keelson.v1.Load"> & {
   name: Uint8Array;
 
   /**
-   * Calls that only read, including the start of each stream.
+   * Calls that only read, including the start of a stream, and the requests on a watch stream.
    *
    * @generated from field: double reads = 3;
    */
   reads: number;
 
   /**
-   * All other calls.
+   * All other calls, and each renewal of a lease.
    *
    * @generated from field: double writes = 4;
    */
