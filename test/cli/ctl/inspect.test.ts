@@ -1,6 +1,8 @@
 /** The commands that answer an operator's questions about space, locks, leases and changes. */
 
 import { afterAll, expect, test } from "bun:test";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
 import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { KV, Lease } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
@@ -141,4 +143,20 @@ test("top prints once without a terminal, with a watched prefix and a key whose 
   const watched = keys.find(({ name }: { name: string }) => name === "feed/");
   expect([watched.kind, watched.watchers, watched.eventsPerSecond > 0]).toEqual(["prefix", 1, true]);
   expect(await ctl("top", "--limit=0")).toMatchObject({ out: "", error: expect.stringContaining("1 and 100") });
+}, 30_000);
+
+test("top uses the Keelson member among endpoints that lack its method", async () => {
+  const other = createServer().on("stream", (stream) => {
+    stream.respond({ ":status": 200, "content-type": "application/grpc", "grpc-status": "12" }, { endStream: true });
+  });
+  await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
+  const url = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;
+  const topAt = (...urls: string[]) =>
+    runTool(["top"], { program: "keelson", environment: { ...environment, ETCDCTL_ENDPOINTS: urls.join() } });
+  try {
+    expect(await topAt(url, server.url)).toMatchObject({ code: 0, out: expect.stringContaining("Load of 1 member") });
+    expect((await topAt(url)).error).toContain("Pass a Keelson member in --endpoints");
+  } finally {
+    other.close();
+  }
 }, 30_000);

@@ -7,6 +7,7 @@ import { EtcdError } from "../../../client/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
 import { badFeature, type Console, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { alignLeft, alignRight, columnWidth, tableText } from "../../../terminal/output/mod.ts";
+import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 
 /** The largest page that a member returns. */
 export const PAGE_MAX = 1000n;
@@ -26,7 +27,6 @@ export async function openListing(invocation: Invocation): Promise<Session> {
  */
 export async function openInspection(invocation: Invocation, key: Uint8Array, instead: string): Promise<Session> {
   const first = await openListing(invocation);
-  const { endpoints } = first.settings;
   const request = { key: key.length > 0 ? key : Uint8Array.of(0), count_only: true };
   const catchUp = (session: Session) =>
     session.checked(
@@ -38,16 +38,13 @@ export async function openInspection(invocation: Invocation, key: Uint8Array, in
   const ask = ({ caller, settings }: Session) =>
     caller.call(Inspect.whoAmI, {}, { signal: timeoutSignal(settings.commandTimeoutMs) });
   await catchUp(first);
-  if (await ask(first).then(() => true, (error: EtcdError) => error.status !== "UNIMPLEMENTED")) return first;
-  const others = endpoints.map((endpoint) => first.at(endpoint));
-  const session = await Promise.any(others.map((other) => ask(other).then(() => other))).catch(() => {
-    throw badFeature(
-      `this command needs Keelson, and ${first.caller.transport.endpoint} is etcd or a proxy\n` +
-        `Pass a Keelson member in --endpoints. With etcd, ${instead}.`,
-    );
+  const keelson = new KeelsonEndpoints(first, instead);
+  await keelson.call(ask).catch((error) => {
+    // The command's own call reports any other failure.
+    if (!(error instanceof EtcdError)) throw error;
   });
-  await catchUp(session);
-  return session;
+  if (keelson.session !== first) await catchUp(keelson.session);
+  return keelson.session;
 }
 
 export function show({ display }: Session, console: Console, json: object, header: string[], rows: string[][]): void {

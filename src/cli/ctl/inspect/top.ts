@@ -8,7 +8,7 @@ import { explain, type Session } from "../../../connection/mod.ts";
 import { pause, timeoutSignal } from "../../../io/system/clock/mod.ts";
 import {
   badArguments,
-  badFeature,
+  CommandError,
   type Console,
   failed,
   Interruption,
@@ -16,6 +16,7 @@ import {
 } from "../../../terminal/command_line/mod.ts";
 import { alignRight, columnWidth } from "../../../terminal/output/mod.ts";
 import { ENTER_SCREEN, inPlace, LEAVE_SCREEN } from "../../overview/mod.ts";
+import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 import { openListing } from "./listing.ts";
 
 const ROWS_MAX = 100n;
@@ -28,40 +29,35 @@ export async function top(invocation: Invocation): Promise<void> {
   const limit = flags.integer("limit");
   if (limit < 1n || limit > ROWS_MAX) throw badArguments(`--limit must be between 1 and ${ROWS_MAX}`);
   const session = await openListing(invocation);
-  const first = await session.checked(measure(session, limit));
+  const keelson = new KeelsonEndpoints(session, "its metrics count the calls of all clients together");
+  const first = await session.checked(keelson.call((one) => measure(one, limit)));
   if (session.display.format === "json") console.out(`${JSON.stringify(jsonOf(first))}\n`);
   else if (!console.isOutputTerminal || flags.boolean("once")) console.out(screenOf(first));
-  else await follow(session, console, limit, first);
+  else await follow(keelson, console, limit, first);
 }
 
 /** Each measurement is a call of its own, so that it fails over and has a time limit like any other. */
 async function measure({ caller, settings }: Session, limit: bigint, stop?: AbortSignal): Promise<TopResponse> {
   const timeout = timeoutSignal(MEASURING_MS_MAX + settings.commandTimeoutMs);
   const signal = stop === undefined ? timeout : AbortSignal.any([timeout, stop]);
-  try {
-    for await (const response of caller.stream(Inspect.top, { limit }, { signal })) return response;
-  } catch (error) {
-    if (!(error instanceof EtcdError) || error.status !== "UNIMPLEMENTED") throw error;
-    throw badFeature(
-      `${caller.transport.endpoint} is etcd, a proxy or an older Keelson; pass another member in --endpoints`,
-    );
-  }
+  for await (const response of caller.stream(Inspect.top, { limit }, { signal })) return response;
   throw failed("the member sent no figures");
 }
 
 /** Refreshes the screen until Ctrl-C, even while the cluster is unreachable. */
-async function follow(session: Session, console: Console, limit: bigint, first: TopResponse): Promise<void> {
+async function follow(keelson: KeelsonEndpoints, console: Console, limit: bigint, first: TopResponse): Promise<void> {
   using interruption = new Interruption(console);
   const { signal } = interruption;
   console.out(ENTER_SCREEN + inPlace(screenOf(first)));
   try {
     while (!signal.aborted) {
       try {
-        console.out(inPlace(screenOf(await measure(session, limit, signal))));
+        console.out(inPlace(screenOf(await keelson.call((one) => measure(one, limit, signal)))));
       } catch (error) {
         if (signal.aborted) return;
-        if (!(error instanceof EtcdError)) throw error;
-        console.out(inPlace(`No figures: ${await explain(error, session.settings)}\n`));
+        if (!(error instanceof EtcdError || error instanceof CommandError)) throw error;
+        const problem = error instanceof EtcdError ? await explain(error, keelson.session.settings) : error.message;
+        console.out(inPlace(`No figures: ${problem}\n`));
         await pause(RETRY_MS, signal);
       }
     }
