@@ -1766,6 +1766,8 @@ message ListLeasesRequest {
   int64 limit = 2;
   // Considers only the keys of locks and elections, which end in "/" and their lease's ID in hexadecimal.
   bool only_locks = 3;
+  // Leaves \`lease_count\` at 0. Counting reads the keys of all leases, so set this when you read many pages.
+  bool without_count = 4;
 }
 
 message ListLeasesResponse {

@@ -70,10 +70,11 @@ export async function listFolder(
 }
 
 export async function listLeases(
-  { after, limit, onlyLocks }: ListLeasesRequest,
+  { after, limit, onlyLocks, withoutCount }: ListLeasesRequest,
   { member: { facade }, call, caller }: InspectContext,
 ): Promise<MessageInitShape<typeof ListLeasesResponseSchema>> {
-  const page = await facade.inspection.leases(caller, call, { after, limit: limitOf(limit, 100), onlyLocks });
+  const query = { after, limit: limitOf(limit, 100), onlyLocks, withoutCount };
+  const page = await facade.inspection.leases(caller, call, query);
   if (typeof page === "string") throw fromApply(page);
   // Only the leader knows the remaining TTLs. A follower forwards these queries in one batch.
   const leases = await Promise.all(

@@ -14,6 +14,7 @@ export interface LeaseQuery {
   readonly after: bigint;
   readonly limit: number;
   readonly onlyLocks: boolean;
+  readonly withoutCount: boolean;
 }
 
 export interface LeasePage {
@@ -24,9 +25,9 @@ export interface LeasePage {
 
 /**
  * Lists a page of the leases that have a key which the caller may read. Leases have no index by ID or by key, so every
- * page visits all of them. A lease without keys may be another tenant's, so it needs permission for all keys.
+ * page visits all IDs. Only the count needs the keys of all leases too. A lease without keys may be another tenant's, so it needs permission for all keys.
  */
-export function* listLeases(reader: Reader, { after, limit, onlyLocks }: LeaseQuery): Steps<LeasePage> {
+export function* listLeases(reader: Reader, { after, limit, onlyLocks, withoutCount }: LeaseQuery): Steps<LeasePage> {
   const { lessor } = reader;
   const spans = reader.spans();
   const records = lessor.records();
@@ -49,14 +50,23 @@ export function* listLeases(reader: Reader, { after, limit, onlyLocks }: LeaseQu
 
   // Only the lowest IDs are kept. One more than the page holds shows that another page follows.
   let ids: bigint[] = [];
+  let idMax = BigInt.asUintN(64, -1n);
+  const unsignedAfter = BigInt.asUintN(64, after);
   let leaseCount = 0;
   const lowest = (): bigint[] => [...BigUint64Array.from(ids).sort().subarray(0, limit + 1)];
   for (let slot = 0; slot < records.endSlot; slot++) {
     if (++visits >= VISITS_PER_STEP) yield void (visits = 0);
     const id = records.at(slot)?.id;
-    if (id === undefined || (!listsAll && (yield* describe(id)).keyCount === 0n)) continue;
-    leaseCount++;
-    if (BigInt.asUintN(64, id) > BigInt.asUintN(64, after) && ids.push(id) > 2 * limit) ids = lowest();
+    if (id === undefined) continue;
+    const unsignedId = BigInt.asUintN(64, id);
+    const isCandidate = unsignedId > unsignedAfter && unsignedId <= idMax;
+    if (withoutCount && !isCandidate) continue;
+    if (!listsAll && (yield* describe(id)).keyCount === 0n) continue;
+    if (!withoutCount) leaseCount++;
+    if (isCandidate && ids.push(id) > 2 * limit) {
+      ids = lowest();
+      idMax = ids[limit];
+    }
   }
 
   const leases: LeasePage["leases"][number][] = [];

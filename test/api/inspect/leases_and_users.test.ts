@@ -1,10 +1,11 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Inspect, type KeySpan } from "../../../src/gen/keelson/v1/inspect_pb.ts";
+import { Lessor } from "../../../src/state/lease/mod.ts";
 import { type Shown, TestMember } from "../../harness/member.ts";
 import { enableAccess, logIn } from "../../harness/users.ts";
 
@@ -42,6 +43,16 @@ test("pages of leases follow each other by unsigned ID, and have TTLs", async ()
 test("the list of locks has only keys that are named after their lease", async () => {
   const member = await withLeases([[26n, "b/1a", "a/1a", "a/1b"], [27n, "c"], [28n]]);
   expect(await list(member, { onlyLocks: true })).toEqual(["26: 2 a/1a b/1a", "of 1"]);
+  await member.stop();
+});
+
+test("a page without the count reads the keys of few more leases than it has", async () => {
+  const ids = Array.from({ length: 100 }, (_, i) => BigInt(i + 1));
+  const member = await withLeases(ids.map((id) => [id, `lock/${id.toString(16)}`]));
+  using reads = spyOn(Lessor.prototype, "keyPortions");
+  expect(await list(member, { onlyLocks: true, withoutCount: true, after: 48n, limit: 2n }))
+    .toEqual(["49: 1 lock/31", "50: 1 lock/32", "more of 0"]);
+  expect(reads.mock.calls.length).toBeLessThan(10);
   await member.stop();
 });
 

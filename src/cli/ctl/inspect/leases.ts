@@ -23,15 +23,18 @@ export async function listLeases(
   limit: number,
 ): Promise<{ readonly listed: ListedLease[]; readonly count: number }> {
   const listed: ListedLease[] = [];
+  let count = 0;
   for (;;) {
     const page = await read(Inspect.listLeases, {
       after: listed.at(-1)?.id,
       limit: BigInt(Math.min(Number(PAGE_MAX), limit - listed.length)),
       only_locks: kind === "of locks",
+      without_count: listed.length > 0 || limit === Infinity,
     });
+    if (listed.length === 0) count = Number(page.lease_count);
     listed.push(...page.leases);
     if (!page.more) return { listed, count: listed.length };
-    if (listed.length >= limit) return { listed, count: Number(page.lease_count) };
+    if (listed.length >= limit) return { listed, count };
   }
 }
 

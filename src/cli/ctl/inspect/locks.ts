@@ -13,6 +13,8 @@ import { limitOf, openInspection, openListing, readerOf, showTitled } from "./li
 import { excerptOf } from "./value_text.ts";
 
 const STATES = { holder: "holds", waiter: "waits", blocker: "blocks" } as const;
+/** The number of locks whose oldest key is read at the same time. */
+const CONCURRENT_READS_MAX = 32;
 const BLOCKED_NOTE = "Clients wait for every older key under the lock's name. Give the lock a name of its own.\n";
 
 export async function locks(invocation: Invocation): Promise<void> {
@@ -30,19 +32,23 @@ async function showAll(invocation: Invocation): Promise<void> {
   const ttls = new Map(listed.map(({ id, ttl }) => [id, Number(ttl)]));
   const names = lockNamesOf(listed);
   const shown = names.slice(0, limitOf(invocation));
-  const json = [];
-  for (const { name, keyCount } of shown) {
-    const first = await session.checked(oldestOf(read, name));
+  const oldest: (QueueEntry | undefined)[] = [];
+  while (oldest.length < shown.length) {
+    const batch = shown.slice(oldest.length, oldest.length + CONCURRENT_READS_MAX);
+    oldest.push(...await session.checked(Promise.all(batch.map(({ name }) => oldestOf(read, name)))));
+  }
+  const json = shown.map(({ name, keyCount }, i) => {
+    const first = oldest[i];
     const holder = first?.role === "holder" ? first.kv : undefined;
-    json.push({
+    return {
       name,
       holder: holder === undefined ? null : leaseIdText(holder.lease),
       ttl: (holder && ttls.get(holder.lease)) ?? null,
       value: holder === undefined ? null : excerptOf(holder, false),
       waiters: holder === undefined ? keyCount : keyCount - 1,
       blockedBy: first?.role === "blocker" ? keyText(first.kv.key) : null,
-    });
-  }
+    };
+  });
   const rows = json.map(({ name, holder, ttl, value, waiters, blockedBy }) => [
     name,
     holder ?? "-",

@@ -750,6 +750,7 @@ export const ListLeasesRequest = /* @__PURE__ */ schema("ListLeasesRequest", () 
   after: int64(1),
   limit: int64(2),
   only_locks: bool(3),
+  without_count: bool(4),
 }));
 export type ListLeasesRequest = Of<typeof ListLeasesRequest>;
 
