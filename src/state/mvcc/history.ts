@@ -41,10 +41,17 @@ import { framedSize, keyValueSizeAt, recordSizeAt, type RecordView } from "./rec
 import { ValueFiles } from "./values/value_files.ts";
 import { type Slabs, WASTE_SHARE_MAX } from "./slab.ts";
 import { STUB_CHECKSUM_OFFSET, STUB_VALUE_SIZE_OFFSET, stubWord, stubWordsAt } from "./values/stub.ts";
+import { PREFETCH_ROWS } from "./types.ts";
 import { ValueCache } from "./values/value_cache.ts";
 
 /** Rows of the history per chunk; a full one is followed by the next. Ids inside a chunk fit in 16 bits. */
 export const HISTORY_CHUNK_ROWS = 16384;
+
+const CACHE_LINE_SIZE = 64;
+
+/** For each row that `prefetch` is working on, an array's number and an index in it: first a chunk, then a slab. */
+const prefetchArrays = new Int32Array(PREFETCH_ROWS);
+const prefetchIndexes = new Int32Array(PREFETCH_ROWS);
 
 export class History {
   readonly slabs: Slabs;
@@ -130,6 +137,42 @@ export class History {
     const position = this.find(row);
     assert(position >= 0, "a row that is referred to is in the history");
     return position;
+  }
+
+  /**
+   * Brings the first PREFETCH_ROWS of `rows[start, end)`, and the heads of their records, into the CPU's cache. The rows
+   * must exist.
+   *
+   * Rows in key order are scattered over memory, so each costs two cache misses, of which the second depends on the
+   * first. The CPU overlaps the misses of several rows only in loops as short as these.
+   */
+  prefetch(rows: Float64Array, start: number, end: number): void {
+    const count = Math.min(end - start, PREFETCH_ROWS) | 0;
+    if (count < 2) return;
+    const arrays: Int32Array = prefetchArrays;
+    const indexes: Int32Array = prefetchIndexes;
+    const chunks = this.#chunks;
+    const { buffers } = this.slabs;
+    for (let i = 0; i < count; i++) {
+      const row = rows[start + i];
+      arrays[i] = ((row / HISTORY_CHUNK_ROWS) | 0) - this.#dropped;
+      indexes[i] = chunks[arrays[i]]!.seek(row & (HISTORY_CHUNK_ROWS - 1));
+    }
+    let read = 0;
+    for (let i = 0; i < count; i++) read |= chunks[arrays[i]]!.slabAt(indexes[i]);
+    for (let i = 0; i < count; i++) {
+      const chunk = chunks[arrays[i]]!;
+      arrays[i] = chunk.slabAt(indexes[i]);
+      indexes[i] = chunk.offsetAt(indexes[i]);
+    }
+    for (let i = 0; i < count; i++) {
+      const bytes = buffers[arrays[i]];
+      const offset = indexes[i];
+      read |= bytes[offset];
+      if (offset + CACHE_LINE_SIZE < bytes.length) read |= bytes[offset + CACHE_LINE_SIZE];
+    }
+    // The compiler would drop reads whose result is not used.
+    arrays[0] = read;
   }
 
   mainOf(row: number): number {

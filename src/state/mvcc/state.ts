@@ -94,6 +94,10 @@ export class StoreState {
     return this.history.loads.load(rows, kind, onDone);
   }
 
+  prefetch(rows: Float64Array, start: number, end: number): void {
+    this.history.prefetch(rows, start, end);
+  }
+
   recordSize(row: number, form: RecordForm): number {
     const history = this.history;
     const position = history.get(row);

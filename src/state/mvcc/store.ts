@@ -163,6 +163,11 @@ export class Store {
     return this.#state.liveRow(key, revision <= 0 ? this.#state.revision : revision);
   }
 
+  /** Speeds up reading the first PREFETCH_ROWS of `rows[start, end)`, which must exist. It changes no result. */
+  prefetch(rows: Float64Array, start: number, end: number): void {
+    this.#state.prefetch(rows, start, end);
+  }
+
   /** Returns the number of bytes that a row's record takes when it is encoded in `form`. */
   recordSize(row: number, form: RecordForm): number {
     return this.#state.recordSize(row, form);

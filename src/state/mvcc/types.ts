@@ -18,6 +18,9 @@ export class CompactedError extends ExpectedError {
 /** The id that means "no row". Row ids start at 1, only grow, and are never used twice in the life of a store. */
 export const NO_ROW = 0;
 
+/** The most rows that one call of `prefetch` takes. Their cache lines fit into the CPU's first-level cache. */
+export const PREFETCH_ROWS = 64;
+
 /**
  * Forms in which a record is copied out, each beginning with the byte 0x12: field 2, length-delimited, which is
  * RangeResponse.kvs, PutResponse.prev_kv and Event.kv. Where the message wants another field (0x1a: Event.prev_kv,

@@ -7,7 +7,14 @@ import { assert } from "../../../base/assert.ts";
 import { RangeResponseTag } from "../../../gen/fields/etcdserverpb.ts";
 import type { Pin } from "../pin.ts";
 import type { StoreState } from "../state.ts";
-import { CompactedError, type RangeQuery, RECORD_FULL, RECORD_KEYS_ONLY, type RecordForm } from "../types.ts";
+import {
+  CompactedError,
+  PREFETCH_ROWS,
+  type RangeQuery,
+  RECORD_FULL,
+  RECORD_KEYS_ONLY,
+  type RecordForm,
+} from "../types.ts";
 import { DeferredCopy } from "../values/deferred_copy.ts";
 import type { LoadKind } from "../values/loads.ts";
 import { VALUE_WINDOW_SIZE, ValueWindow } from "../values/value_window.ts";
@@ -111,7 +118,7 @@ export class RangeJob {
     if (!search.isDone) return search.hasFailed ? "unreadable" : "running";
     for (; this.#measured < search.rowCount; left--) {
       if (left < 0) return "running";
-      const size = this.#state.recordSize(search.rows[this.#measured++], this.form);
+      const size = this.#state.recordSize(this.#visit(this.#measured++), this.form);
       this.size += size;
       if (size > this.#largestSize) this.#largestSize = size;
     }
@@ -182,7 +189,7 @@ export class RangeJob {
     let at = 0;
     while (this.#readPosition < this.rowCount) {
       if (this.#mayNeedDisk && !this.#tryToLoad()) break;
-      const row = this.#search.rows[this.#readPosition];
+      const row = this.#visit(this.#readPosition);
       const size = state.recordSize(row, this.form);
       const part = Math.min(size - this.#readOffset, target.length - at);
       if (part === 0) break;
@@ -201,6 +208,13 @@ export class RangeJob {
 
   whenReadable(): Promise<void> {
     return this.#window?.wait ?? Promise.resolve();
+  }
+
+  /** Returns the row at a position, for a pass over the result in order. It prefetches the rows that follow. */
+  #visit(position: number): number {
+    const { rows, rowCount } = this.#search;
+    if (position % PREFETCH_ROWS === 0) this.#state.history.prefetch(rows, position, rowCount);
+    return rows[position];
   }
 
   get #mayNeedDisk(): boolean {

@@ -6,6 +6,7 @@ export interface ValueSource {
   readonly hasStubs: boolean;
   isInMemory(row: number): boolean;
   load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load;
+  prefetch(rows: Float64Array, start: number, end: number): void;
   recordSize(row: number, form: RecordForm): number;
   copyRecord(row: number, form: RecordForm, target: Uint8Array, offset: number): number;
 }

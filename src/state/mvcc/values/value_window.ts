@@ -1,7 +1,7 @@
 /** The rows that a long read is about to copy. It holds one window of them at a time, so its memory is limited. */
 
 import type { Load, LoadKind } from "./loads.ts";
-import { RECORD_FULL } from "../types.ts";
+import { PREFETCH_ROWS, RECORD_FULL } from "../types.ts";
 import type { ValueSource } from "./value_source.ts";
 
 /**
@@ -54,6 +54,7 @@ export class ValueWindow {
     let end = start;
     let size = 0;
     for (const stop = Math.min(limit, start + VALUE_WINDOW_ROWS); end < stop; end++) {
+      if ((end - start) % PREFETCH_ROWS === 0) this.#source.prefetch(rows, end, stop);
       const grown = size + this.#source.recordSize(rows[end], RECORD_FULL);
       if (grown > sizeMax && end > start) break;
       size = grown;
