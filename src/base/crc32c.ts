@@ -33,7 +33,7 @@ function buildTables(): Int32Array {
  */
 export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
   if (accelerator !== undefined && end - start >= ACCELERATED_SIZE_MIN) {
-    return accelerator(bytes.subarray(start, end), crc >>> 0);
+    return accelerator(end - start === bytes.length ? bytes : bytes.subarray(start, end), crc >>> 0);
   }
   return updateCrc32cByTables(crc, bytes, start, end);
 }
@@ -83,37 +83,54 @@ function updateByBytes(state: number, bytes: Uint8Array, start: number, end: num
   return state;
 }
 
+/** A size is split into digits of this many bits, and each digit that is not 0 takes one shift. */
+const DIGIT_BITS = 4;
+const RADIX = 1 << DIGIT_BITS;
+
 /**
- * Element k advances a checksum over 2^k zero bytes, through four tables of 256 entries. Each is built on first use.
+ * Element `place * RADIX + digit` advances a checksum over `digit * RADIX ** place` zero bytes, through four tables of
+ * 256 entries. Each is built on first use. The places are those of a safe integer.
  */
-const SHIFTS: Int32Array[] = [];
+const SHIFTS = new Array<Int32Array | undefined>(Math.ceil(53 / DIGIT_BITS) * RADIX).fill(undefined);
 
 /**
  * The checksum of a followed by b, from the checksums of both and the size of b, as zlib's `crc32_combine`. It takes
- * four table look-ups per set bit of `sizeB`, which may be any safe integer from 0.
+ * four table look-ups per hexadecimal digit of `sizeB`, which may be any safe integer from 0.
  */
 export function combineCrc32c(crcA: number, crcB: number, sizeB: number): number {
-  let state = crcA | 0;
-  for (let bits = sizeB | 0; bits !== 0; bits &= bits - 1) state = shift(state, 31 - Math.clz32(bits & -bits));
-  for (let high = Math.floor(sizeB / 2 ** 32), power = 32; high > 0; high >>>= 1, power++) {
-    if (high & 1) state = shift(state, power);
-  }
+  let state = shiftByWord(crcA | 0, sizeB | 0, 0);
+  if (sizeB >= 2 ** 32) state = shiftByWord(state, sizeB / 2 ** 32 | 0, 32 / DIGIT_BITS);
   return (state ^ crcB) >>> 0;
 }
 
-/** Advances `state` over 2^power zero bytes. */
-function shift(state: number, power: number): number {
-  while (SHIFTS.length <= power) SHIFTS.push(buildShift(SHIFTS.length));
-  const table = SHIFTS[power];
+/** Advances `state` over `word * RADIX ** place` zero bytes. `word` is read as an unsigned 32-bit number. */
+function shiftByWord(state: number, word: number, place: number): number {
+  for (let rest = word | 0, first = place * RADIX | 0; rest !== 0; rest = rest >>> DIGIT_BITS | 0, first += RADIX) {
+    const digit = rest & (RADIX - 1);
+    if (digit !== 0) state = shift(state, first + digit);
+  }
+  return state;
+}
+
+/** Advances `state` by an element of SHIFTS. */
+function shift(state: number, index: number): number {
+  const table: Int32Array = SHIFTS[index] ??= buildShift(index);
   return table[state & 0xff] ^ table[256 + ((state >>> 8) & 0xff)] ^ table[512 + ((state >>> 16) & 0xff)] ^
     table[768 + (state >>> 24)];
 }
 
-function buildShift(power: number): Int32Array {
+/** Builds an element of SHIFTS from two smaller ones, whose numbers of bytes add up to its own. */
+function buildShift(index: number): Int32Array {
+  const digit = index % RADIX;
+  // The digit 1 equals RADIX in the place below.
+  const [base, count] = digit === 1 ? [index - 1 - RADIX, RADIX] : [index - digit, digit];
+  const half = count >> 1;
   const table = new Int32Array(4 * 256);
   for (let i = 0; i < table.length; i++) {
     const state = (i & 0xff) << (8 * (i >> 8));
-    table[i] = power === 0 ? (state >>> 8) ^ TABLES[state & 0xff] : shift(shift(state, power - 1), power - 1);
+    table[i] = index === 1
+      ? (state >>> 8) ^ TABLES[state & 0xff]
+      : shift(shift(state, base + half), base + count - half);
   }
   return table;
 }

@@ -2,6 +2,7 @@
 
 import { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../../base/bytes.ts";
+import { combineCrc32c, updateCrc32c } from "../../../base/crc32c.ts";
 import type { SourceFile } from "./value_files.ts";
 
 /** Bytes left free before a KeyValue for its protobuf tag and length, which the database file does not store. */
@@ -13,6 +14,12 @@ const FILE_READ_SIZE_MAX = 1024 * 1024;
  * of a long scan would add up.
  */
 const FREED_SIZE_MIN = 32 * 1024;
+
+/**
+ * Rows with gaps of up to this many bytes form a *run*, which is verified in one piece. That covers the key between two
+ * rows of a page. A gap inside a run is summed twice, so the padding at the end of a page ends the run.
+ */
+const RUN_GAP_SIZE_MAX = 64;
 
 const buffers = new BufferPool();
 
@@ -86,6 +93,11 @@ export class FileRead {
     this.isCheck = isCheck;
   }
 
+  /** Whether a load still holds one of the rows. */
+  get isWanted(): boolean {
+    return this.rows.some(({ userCount }) => userCount > 0);
+  }
+
   /** Extends the read to a later row, unless the gap before that row is much larger than the row itself. */
   tryToAdd(source: SourceFile, row: HeldRow): boolean {
     const gap = row.position - this.position - this.size;
@@ -94,6 +106,41 @@ export class FileRead {
     this.rows.push(row);
     this.size += gap + row.size;
     return true;
+  }
+
+  /** The offset of a row's KeyValue in `target`. */
+  startOf(row: HeldRow): number {
+    return (row.position - this.position) | 0;
+  }
+
+  /** Whether the bytes that were read for a row match its checksum. */
+  isIntact(row: HeldRow): boolean {
+    const start = this.startOf(row);
+    return updateCrc32c(0, this.target, start, start + row.size) === row.checksum;
+  }
+
+  /**
+   * Whether all rows are intact. A call of the CRC library costs as much as summing 1.5 KB, so each run is summed with
+   * one call, and compared with the checksum that follows from those of its rows and from the bytes of its gaps.
+   */
+  areAllIntact(): boolean {
+    const { rows, target } = this;
+    let runStart = 0;
+    let runEnd = rows[0].size;
+    let expected = rows[0].checksum;
+    for (let i = 1; i < rows.length; i++) {
+      const row = rows[i];
+      const start = this.startOf(row);
+      if (start - runEnd <= RUN_GAP_SIZE_MAX) {
+        expected = combineCrc32c(updateCrc32c(expected, target, runEnd, start), row.checksum, row.size);
+      } else {
+        if (updateCrc32c(0, target, runStart, runEnd) !== expected) return false;
+        runStart = start;
+        expected = row.checksum;
+      }
+      runEnd = start + row.size;
+    }
+    return updateCrc32c(0, target, runStart, runEnd) === expected;
   }
 }
 

@@ -220,7 +220,7 @@ export class Loads {
       // The other queue may have started this read: a scan's read is in both if a "point" load needs one of its rows.
       if (read.isStarted) continue;
       read.isStarted = true;
-      if (read.rows.some(({ userCount }) => userCount > 0)) this.#start(read, queue);
+      if (read.isWanted) this.#start(read, queue);
       else this.#finish(read, undefined);
     }
   }
@@ -242,17 +242,17 @@ export class Loads {
   #finish(read: FileRead, error: Error | undefined): void {
     const history = this.#history;
     const { buffer, source } = read;
+    const areAllIntact = error === undefined && read.isWanted && read.areAllIntact();
     for (const held of read.rows) {
       held.read = undefined;
       if (held.userCount === 0) continue;
-      const start = read.offset + held.position - read.position;
-      if (error !== undefined || updateCrc32c(0, buffer.bytes, start, start + held.size) !== held.checksum) {
+      if (error !== undefined || !(areAllIntact || read.isIntact(held))) {
         held.error = this.#fail(source, held, error);
         continue;
       }
       if (read.isCheck) continue;
       held.buffer = buffer;
-      held.offset = start + held.size - framedSize(held.size);
+      held.offset = read.offset + read.startOf(held) + held.size - framedSize(held.size);
       buffer.retain();
       writeFrame(buffer.bytes, held.offset, held.size);
       const isWanted = held.isPoint || this.#cache.wantsScanned(framedSize(held.size));

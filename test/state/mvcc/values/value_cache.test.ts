@@ -250,6 +250,27 @@ describe("a damaged value", () => {
     expect(store.compactionHashes).toEqual([]);
   });
 
+  test.each([[[0]], [[1]], [[2]], [[4]], [[6]], [[8]], [[0, 1]], [[2, 4, 8]]])(
+    "is found anywhere in a read of several runs: %j",
+    (damaged) => {
+      const { store, disk, rows, load } = filled(12, 1);
+      for (const i of damaged) disk.file.bytes[store.locations!.positionAt(i) + 500] ^= 1;
+      const loaded = [0, 1, 2, 4, 6, 7, 8];
+      load(loaded.map((i) => rows[i]), "scan");
+      disk.endReads();
+      expect([disk.readCount, disk.damages.map(({ row }) => row)]).toEqual([1, damaged.map((i) => rows[i])]);
+      const intact = loaded.filter((i) => !damaged.includes(i));
+      expect(intact.map((i) => byteOf(store, rows[i]))).toEqual(intact);
+    },
+  );
+
+  test("is not assumed because of the bytes between two values", () => {
+    const { store, disk, rows, read } = filled(10, 1);
+    disk.file.bytes[store.locations!.positionAt(4) - 10] ^= 1;
+    read(rows.slice(0, 8), "scan");
+    expect([disk.readCount, disk.damages]).toEqual([1, []]);
+  });
+
   test("is reported with the error of its read", () => {
     const { disk, rows, read } = filled(10, 1);
     disk.file.error = new Error("EIO");
