@@ -142,28 +142,64 @@ export function deleteEventSize(view: RecordView, mod: number): number {
   return framedSize(view.end - view.start + 1 + varintSize(mod));
 }
 
-/** The size of the KeyValue in the record at `offset`. */
+/**
+ * The size of the KeyValue in the record at `offset`. Any other length-delimited field can be read like a record.
+ *
+ * Sizes and offsets fit into 31 bits. `| 0` tells the compiler so, which otherwise computes them as doubles.
+ */
 export function keyValueSizeAt(bytes: Uint8Array, offset: number): number {
-  for (let at = offset + 1, size = 0, shift = 0;; shift += 7) {
-    const byte = bytes[at++];
+  for (let at = offset + 1 | 0, size = 0, shift = 0;; shift = shift + 7 | 0) {
+    const byte = bytes[at];
     size |= (byte & 0x7f) << shift;
     if ((byte & 0x80) === 0) return size;
+    at = at + 1 | 0;
   }
+}
+
+/** The offset after the tag at `offset` and the varint that follows it, which is a number or a length. */
+export function afterVarint(bytes: Uint8Array, offset: number): number {
+  let at = offset + 1 | 0;
+  while (bytes[at] >= 0x80) at = at + 1 | 0;
+  return at + 1 | 0;
 }
 
 /** The size of the whole record at `offset`. */
 export function recordSizeAt(bytes: Uint8Array, offset: number): number {
-  let at = offset + 1;
-  let byte = bytes[at++];
-  if (byte < 0x80) return 2 + byte;
-  let size = byte & 0x7f;
-  let scale = 128;
-  do {
-    byte = bytes[at++];
-    size += (byte & 0x7f) * scale;
-    scale *= 128;
-  } while (byte >= 0x80);
-  return at - offset + size;
+  return afterVarint(bytes, offset) - offset + keyValueSizeAt(bytes, offset) | 0;
+}
+
+/** The offset after the key, revisions and version of the KeyValue `bytes[start, end)`. It decodes none of them. */
+export function headEndAt(bytes: Uint8Array, start: number, end: number): number {
+  let at = start | 0;
+  if (at < end && bytes[at] === KeyValueTag.key) at = at + recordSizeAt(bytes, at) | 0;
+  while (at < end && bytes[at] < KeyValueTag.value) at = afterVarint(bytes, at) | 0;
+  return at;
+}
+
+/** The bytes of the value field at `headEnd`, with its tag and length. It is 0 if the KeyValue has no value. */
+function valueFieldSize(bytes: Uint8Array, headEnd: number, end: number): number {
+  return headEnd < end && bytes[headEnd] === KeyValueTag.value ? recordSizeAt(bytes, headEnd) : 0;
+}
+
+/** The size of what `writeWithoutValue` writes. */
+export function sizeWithoutValue(bytes: Uint8Array, offset: number): number {
+  const start = afterVarint(bytes, offset);
+  const size = keyValueSizeAt(bytes, offset);
+  const end = start + size | 0;
+  return framedSize(size - valueFieldSize(bytes, headEndAt(bytes, start, end), end) | 0);
+}
+
+/** Copies the record at `offset` of `bytes` without its value, and returns the offset in `target` after it. */
+export function writeWithoutValue(target: Uint8Array, targetOffset: number, bytes: Uint8Array, offset: number): number {
+  const start = afterVarint(bytes, offset);
+  const end = start + keyValueSizeAt(bytes, offset) | 0;
+  const headEnd = headEndAt(bytes, start, end);
+  const valueSize = valueFieldSize(bytes, headEnd, end);
+  let at = writeFrame(target, targetOffset, end - start - valueSize | 0) | 0;
+  copyBytes(bytes, start, headEnd, target, at);
+  at = at + headEnd - start | 0;
+  for (let i = headEnd + valueSize | 0; i < end; i++) target[at++] = bytes[i];
+  return at;
 }
 
 /**

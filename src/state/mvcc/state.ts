@@ -1,6 +1,5 @@
 /** The data that the parts of a store share. Other folders see only `Store`. */
 
-import { RangeResponseTag } from "../../gen/fields/etcdserverpb.ts";
 import { History } from "./history.ts";
 import { CREATE, EVICTABLE, HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
 import { KeyIndex } from "./key_index.ts";
@@ -8,7 +7,7 @@ import type { Load, LoadKind } from "./values/loads.ts";
 import { EVICTABLE_SIZE_MIN } from "./values/stub.ts";
 import { PageCounts } from "./range/page_counts.ts";
 import { Pins } from "./pin.ts";
-import { deleteEventSize, framedSize, RecordView, writeDeleteEvent } from "./record.ts";
+import { deleteEventSize, RecordView, sizeWithoutValue, writeDeleteEvent, writeWithoutValue } from "./record.ts";
 import { type SlabPool, Slabs } from "./slab.ts";
 import {
   type KeyValueHash,
@@ -20,8 +19,6 @@ import {
   type RevisionError,
   type RowObserver,
 } from "./types.ts";
-import { writeVarint } from "../../base/varint.ts";
-import { copyBytes } from "../../base/memory/native_bytes.ts";
 
 /** The number of compaction hashes that are kept for HashKV, as in etcd. The oldest are dropped first. */
 const COMPACTION_HASHES_MAX = 10;
@@ -110,10 +107,7 @@ export class StoreState {
       this.view.read(bytes, offset);
       return deleteEventSize(this.view, chunk.mainAt(position));
     }
-    const view = this.view;
-    view.read(bytes, offset);
-    const head = view.headEnd - view.start;
-    return framedSize(head + view.end - view.leaseStart);
+    return sizeWithoutValue(bytes, offset);
   }
 
   copyRecord(row: number, form: RecordForm, target: Uint8Array, offset: number): number {
@@ -128,17 +122,9 @@ export class StoreState {
       history.copyRecord(chunk, position, 0, size, target, offset);
       return offset + size;
     }
-    const view = this.view;
-    view.read(bytes, start);
-    if (form === RECORD_EVENT) return writeDeleteEvent(target, offset, view, chunk.mainAt(position));
-    const head = view.headEnd - view.start;
-    const lease = view.end - view.leaseStart;
-    target[offset] = RangeResponseTag.kvs;
-    let at = writeVarint(target, offset + 1, head + lease);
-    copyBytes(bytes, view.start, view.headEnd, target, at);
-    at += head;
-    if (lease > 0) copyBytes(bytes, view.leaseStart, view.end, target, at);
-    return at + lease;
+    if (form !== RECORD_EVENT) return writeWithoutValue(target, offset, bytes, start);
+    this.view.read(bytes, start);
+    return writeDeleteEvent(target, offset, this.view, chunk.mainAt(position));
   }
 
   rememberHash(hash: KeyValueHash): void {

@@ -8,9 +8,8 @@
  * layout is frozen.
  */
 
-import { KeyValueTag } from "../../../gen/fields/mvccpb.ts";
 import { ROW_SIZE } from "../history_chunk.ts";
-import { framedSize, recordSizeAt, type RecordView, sizeWithValue, writeWithValue } from "../record.ts";
+import { afterVarint, framedSize, headEndAt, type RecordView, sizeWithValue, writeWithValue } from "../record.ts";
 import { LOCATION_SIZE } from "./value_locations.ts";
 
 export const STUB_VALUE_SIZE = 12;
@@ -46,12 +45,7 @@ export function writeStub(target: Uint8Array, offset: number, head: RecordView, 
 
 /** Returns the offset of the three words in the stub at `offset`. Unlike a RecordView, it decodes no other field. */
 export function stubWordsAt(bytes: Uint8Array, offset: number): number {
-  let at = offset + 1;
-  while (bytes[at++] >= 0x80);
-  // Skip the key. Like a record, it is a tag, a length and bytes, so `recordSizeAt` gives its size.
-  if (bytes[at] === KeyValueTag.key) at += recordSizeAt(bytes, at);
-  while (bytes[at++] < KeyValueTag.value) while (bytes[at++] >= 0x80);
-  return at + 1;
+  return afterVarint(bytes, headEndAt(bytes, afterVarint(bytes, offset), bytes.length));
 }
 
 /** Reads the 32-bit little-endian word at offset `at`. */
