@@ -1,7 +1,7 @@
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
-import { Traffic, typeInto } from "./person.ts";
+import { showsNoError, Traffic, typeInto } from "./person.ts";
 import { check, pause, sees, type Trial } from "./trial.ts";
 
 const KEY_COUNT = 2000;
@@ -43,6 +43,7 @@ export async function longRollback(trial: Trial): Promise<void> {
     await typeInto(page.getByLabel("to confirm"), folder);
     await page.keyboard.press("Enter");
     await page.getByRole("button", { name: "Continue" }).waitFor({ timeout: 90_000 });
+    await page.getByRole("region", { name: "Rollback" }).getByRole("alert").waitFor();
     await page.unroute(/KV\/Txn$/);
     member.spawn();
     await member.ready();
@@ -57,13 +58,26 @@ export async function longRollback(trial: Trial): Promise<void> {
     await rows.getByText(`many/${999 + KEY_COUNT}`).waitFor();
   });
 
-  await trial.run("Continue restores every key, except for those that a client has changed", async () => {
+  await trial.run("the error of an interrupted rollback ends with the outage", async () => {
     await interrupt("many/");
+    await showsNoError(page);
+    await sees(page, "An outage interrupted it");
+  });
+
+  await trial.run("the preview of the undo leaves Continue in place, and can be closed", async () => {
+    await press("Preview the undo");
+    await sees(page, "To delete");
+    check(await page.getByRole("button", { name: "Continue" }).isVisible(), "Continue is hidden");
+    await press("Close the preview");
+    await page.getByText("To delete").waitFor({ state: "detached" });
+  });
+
+  await trial.run("Continue restores every key, except for those that a client has changed", async () => {
     const [written] = await etcd.list("many/");
     await etcd.delete(written.key);
     await etcd.put("many/unplanned", "");
     await press("Continue");
-    await sees(page, /^Rolled back to .*, 2 changed by other clients meanwhile\./);
+    await sees(page, /^Partly rolled back to .*, 2 changed by other clients meanwhile\./);
     const listed = (await rows.allInnerTexts()).join();
     check(listed === `Left alone\n${written.key},Left alone\nmany/unplanned`, listed);
     check(await etcd.count("many/") === KEY_COUNT, `there are ${await etcd.count("many/")} keys`);

@@ -41,12 +41,12 @@ export async function rollback(trial: Trial): Promise<void> {
     await trial.look(page, "rollback");
     await etcd.put("/acme/b", "meanwhile");
     await confirm("Change 4 keys");
-    await sees(page, /Rolled back to revision \d+: 1 created, 1 updated, 1 deleted, 1 changed by other clients/);
+    await sees(page, /Partly rolled back to revision \d+: 1 created, 1 updated, 1 deleted, 1 changed by other clients/);
     await trial.look(page, "rollback-done");
     check(await state() === 'a=old,b=meanwhile,c={"replicas": 3}', await state());
     await press("Preview the undo");
     await confirm("Change 3 keys");
-    await sees(page, /Rolled back to revision \d+: 1 created, 1 updated, 1 deleted, 1 changed by other clients/);
+    await sees(page, /Partly rolled back to revision \d+: 1 created, 1 updated, 1 deleted, 1 changed by other clients/);
     check(await state() === 'b=meanwhile,c={"replicas": 0},d={"replicas": 0}', await state());
   });
 
@@ -71,6 +71,35 @@ export async function rollback(trial: Trial): Promise<void> {
     await lease.revoke();
     check(await etcd.get("locks/nightly") === undefined, "the lock is permanent");
     await page.goto(`${url}/console/#/namespaces?name=acme`);
+  });
+
+  await trial.run("a preview is compared anew after Back, and says when it is out of date", async () => {
+    const revision = await etcd.put("cfg/a", "good");
+    await page.goto(`${url}/console/#/keys?folder=cfg/&rollback=1`);
+    await page.getByRole("region", { name: "Rollback" }).getByText("cfg/").waitFor();
+    await preview("Revision", revision);
+    await sees(page, "Nothing to change");
+    await etcd.put("cfg/a", "bad");
+    await sees(page, "Out of date");
+    check(await page.getByText("Nothing to change").count() === 0, "the old result is shown");
+    await press("Compare again");
+    await page.getByRole("option", { name: "Update cfg/a" }).waitFor();
+    await page.getByRole("link", { name: "Leases" }).click();
+    await page.getByRole("heading", { level: 1, name: "Leases" }).waitFor();
+    await etcd.deleteAll("cfg/");
+    await page.goBack();
+    await page.getByRole("option", { name: "Create cfg/a" }).waitFor();
+    check(await page.getByText("Out of date").count() === 0, "a new preview is called out of date");
+  });
+
+  await trial.run("a rollback that has left every key alone says so", async () => {
+    await etcd.put("cfg/a", "meanwhile");
+    await press("Roll back");
+    await typeInto(page.getByLabel("to confirm"), "cfg/");
+    await press("Change 1 key");
+    await sees(page, /^Nothing was rolled back to revision/);
+    await page.goto(`${url}/console/#/namespaces?name=acme`);
+    await page.getByRole("region", { name: "Rollback" }).getByText("/acme/").waitFor();
   });
 
   await trial.run("a rollback explains a time without a record, and a compacted revision", async () => {

@@ -33,7 +33,13 @@ export async function previewOf(revision: number, plan: Plan): Promise<Preview> 
   return { revision, plan, changes, findings: await checkPlan(etcd, plan) };
 }
 
-export function PreviewView({ preview }: { readonly preview: Preview }) {
+interface PreviewViewProps {
+  readonly preview: Preview;
+  /** Whether keys have changed since the preview was made. */
+  readonly isOutdated: boolean;
+}
+
+export function PreviewView({ preview, isOutdated }: PreviewViewProps) {
   const { revision, plan, findings } = preview;
   const { summary, changeCount } = plan;
   const facts = [
@@ -55,7 +61,14 @@ export function PreviewView({ preview }: { readonly preview: Preview }) {
       {summary.conflicts > 0 && (
         <p>Other clients have changed {counted(summary.conflicts, "key")} since, which will be left alone.</p>
       )}
-      {changeCount === 0 ? <p>Nothing to change.</p> : <Changes key={preview} preview={preview} />}
+      {changeCount > 0 && <Changes key={preview} preview={preview} />}
+      {changeCount === 0 && !isOutdated && <p>Nothing to change.</p>}
+      {isOutdated && (
+        <p role="status">
+          <span class="tag warn">Out of date</span> This preview compares with revision{" "}
+          {count(plan.baseRevision)}. A rollback leaves keys alone that have changed since.
+        </p>
+      )}
     </>
   );
 }

@@ -1,7 +1,6 @@
 /** Rolls one prefix back from the cluster's history: choose a state, see the difference, confirm. */
 
 import { type Signal, signal } from "@preact/signals";
-import { useEffect, useRef, useState } from "preact/hooks";
 import {
   currentRevision,
   historySource,
@@ -10,18 +9,16 @@ import {
   planRollback,
   planUndo,
   PrefixCheck,
-  RollbackError,
-  type RollbackErrorKind,
   SKIP_LEASED,
 } from "../../../client/rollback/mod.ts";
 import { Kept } from "../../kept.ts";
-import { etcd, explain, mayWrite } from "../../session.ts";
+import { etcd } from "../../session.ts";
 import { ask } from "../ask.tsx";
 import { count, counted } from "../format.ts";
-import { type Preview, previewOf, PreviewView } from "./preview.tsx";
+import { type Compare, Comparison } from "./comparison.tsx";
+import { type Preview, previewOf } from "./preview.tsx";
 import { execute, outcomeText, type Run, RunView } from "./run.tsx";
 import { shownKey } from "../names.ts";
-import { Problem } from "../screen.tsx";
 import { write, type Written } from "../write.tsx";
 
 /** The number of prefixes whose rollback is kept. Each may hold a plan of up to 512 MiB. */
@@ -33,14 +30,6 @@ const INPUTS = {
   revision: { label: "Revision", type: "number", min: 1, step: 1, initial: "" },
 } as const;
 
-const ADVICE: Partial<Record<RollbackErrorKind, string>> = {
-  compacted: "The command keelson rollback --from reads older states from a backup or a snapshot.",
-  base_compacted: "Preview again to compare with the current state.",
-  memory: "The command keelson rollback keeps it in a file.",
-  no_times: "Select a revision instead.",
-  unknown_time: "Select a revision instead.",
-};
-
 interface Choice {
   readonly by: keyof typeof INPUTS;
   readonly text: string;
@@ -48,20 +37,14 @@ interface Choice {
   readonly removesHeld: boolean;
 }
 
-interface Shown {
-  readonly preview: Preview;
-  readonly caveat?: string | undefined;
-}
-
 interface State {
   readonly choice: Choice;
-  readonly shown?: Shown | undefined;
-  readonly problem: string;
+  /** The preview that is open. Its result is not kept, because the keys may change while another screen is shown. */
+  readonly compare?: Compare;
 }
 
 const INITIAL: State = {
   choice: { by: "minutes", text: INPUTS.minutes.initial, restoresLeased: false, removesHeld: false },
-  problem: "",
 };
 
 const states = new Kept<Signal<State>>(ROLLBACKS_MAX);
@@ -71,55 +54,37 @@ const runs = new Kept<Signal<Run | undefined>>(ROLLBACKS_MAX);
 export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
   const name = shownKey(prefix);
   const state = states.get(name, () => signal(INITIAL));
-  const { choice, shown, problem } = state.value;
+  const { choice, compare } = state.value;
   const run = runs.find(name)?.value;
-  const update = (change: Partial<State>) => state.value = { ...state.value, ...change };
-  const [isLoading, setLoading] = useState(false);
-  const loading = useRef<AbortController | undefined>(undefined);
-  useEffect(() => () => loading.current?.abort(), []);
 
-  // Changing an input discards the preview, which would no longer match the form.
-  const choose = (next: Choice) => {
-    loading.current?.abort();
-    setLoading(false);
-    update({ choice: next, shown: undefined, problem: "" });
-  };
+  // Changing an input closes the preview, which would no longer match the form.
+  const choose = (next: Choice) => state.value = { choice: next };
   const leases: LeasePolicy = {
     ...choice.restoresLeased ? { live: "attach", expired: "detach" } : SKIP_LEASED,
     held: choice.removesHeld ? "remove" : "skip",
   };
-  const show = async (load: (signal: AbortSignal) => Promise<Shown>) => {
-    choose(choice);
-    const { signal } = loading.current = new AbortController();
-    setLoading(true);
-    const result = await load(signal).then((shown) => ({ shown }), (error) => ({ problem: problemOf(error) }));
-    if (signal.aborted) return;
-    setLoading(false);
-    update(result);
-  };
-  const showChoice = () =>
+  const show = (compare: Compare) => state.value = { choice, compare };
+  const showChoice = () => {
+    const askedMs = Date.now();
     show(async (signal) => {
-      const { revision, caveat } = await momentOf(prefix, choice);
+      const { revision, caveat } = await momentOf(prefix, choice, askedMs);
       const source = historySource(etcd, prefix, revision);
       const preview = await previewOf(revision, await planRollback(etcd, source, { prefix, leases, signal }));
       return { preview, caveat };
     });
+  };
   const showUndo = ({ plan }: Preview) =>
     show(async (signal) => ({
       preview: await previewOf(plan.baseRevision, await planUndo(etcd, plan, { leases, signal })),
     }));
-  const apply = (preview: Preview, isContinued = false): Promise<Written> => {
+  const apply = async (preview: Preview, isContinued = false): Promise<Written> => {
     // The progress is shown on the screen, so the dialog closes first.
     ask(undefined);
     choose(choice);
     const kept = runs.get(name, () => signal(undefined));
-    return execute(preview, isContinued, (run) => kept.value = run).then(
-      (run) => ({ text: `Rollback of ${name}: ${outcomeText(run)}.` }),
-      (error) => {
-        update({ problem: problemOf(error) });
-        return { text: `The rollback of ${name} stopped before its end.` };
-      },
-    );
+    const ended = await execute(preview, isContinued, (run) => kept.value = run);
+    if (ended.state === "stopped") return { text: `The rollback of ${name} stopped before its end.` };
+    return { text: `Rollback of ${name}: ${outcomeText(ended)}.` };
   };
   const confirm = (preview: Preview) =>
     ask({
@@ -141,29 +106,14 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
         {new PrefixCheck(prefix).note}
       </p>
       <ChoiceForm choice={choice} isDisabled={isWriting} onChange={choose} onSubmit={showChoice} />
-      {problem !== "" && <Problem text={problem} />}
-      {run !== undefined && shown === undefined && !isLoading && (
+      {run !== undefined && (compare === undefined || run.state === "stopped") && (
         <RunView
           run={run}
           onContinue={() => write(() => apply(run.preview, true))}
           onUndo={() => showUndo(run.preview)}
         />
       )}
-      {isLoading && <p class="quiet" role="status">Comparing</p>}
-      {shown !== undefined && (
-        <>
-          {shown.caveat !== undefined && <p>{shown.caveat}</p>}
-          <PreviewView preview={shown.preview} />
-          {shown.preview.plan.changeCount > 0 && shown.preview.findings.obstacles.length === 0 &&
-            (mayWrite.value
-              ? (
-                <div class="tools">
-                  <button type="button" class="danger" onClick={() => confirm(shown.preview)}>Roll back</button>
-                </div>
-              )
-              : <p class="quiet">This console is read-only. The command keelson rollback writes these changes.</p>)}
-        </>
-      )}
+      {compare !== undefined && <Comparison compare={compare} onConfirm={confirm} onClose={() => choose(choice)} />}
     </section>
   );
 }
@@ -226,16 +176,15 @@ function ChoiceForm({ choice, isDisabled, onChange, onSubmit }: ChoiceFormProps)
   );
 }
 
-async function momentOf(prefix: Uint8Array, { by, text }: Choice): Promise<{ revision: number; caveat?: string }> {
+/** "Minutes ago" counts back from `askedMs`, so that a repeated comparison restores the same state. */
+async function momentOf(
+  prefix: Uint8Array,
+  { by, text }: Choice,
+  askedMs: number,
+): Promise<{ revision: number; caveat?: string }> {
   if (by === "revision") return { revision: Math.min(Number(text), Number.MAX_SAFE_INTEGER) };
-  const ms = by === "time" ? new Date(text).getTime() : Date.now() - Number(text) * 60_000;
+  const ms = by === "time" ? new Date(text).getTime() : askedMs - Number(text) * 60_000;
   // Start with a linearizable read, so that the member has applied every revision that the next request refers to.
   await currentRevision(etcd, prefix);
   return await momentAt(etcd, Math.max(0, ms));
-}
-
-function problemOf(error: unknown): string {
-  if (!(error instanceof RollbackError)) return explain(error);
-  const key = error.key === undefined ? "" : ` (${shownKey(error.key)})`;
-  return `Cannot roll back: ${error.message}${key}. ${ADVICE[error.kind] ?? ""}`;
 }
