@@ -9,6 +9,12 @@ import { concatBytes, latin1, utf8 } from "../bytes.ts";
 /** Matches control characters, and characters that change the direction of the surrounding text. */
 const UNREADABLE = /[\p{Cc}\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/gu;
 
+/**
+ * Matches a space that a page or a table would hide or collapse, because it is beside another one or at an end of a
+ * segment. It also matches other blank characters. A segment gives the same result alone as within its key.
+ */
+const UNSEEN = /(?<=^|[/ ]) | (?=$|[/ ])|(?! )[\p{Zs}\u00ad\u200b\u2060]/gu;
+
 /** Escapes every byte, as in `\x61`. */
 export function escaped(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
@@ -23,6 +29,11 @@ export function keyText(key: Uint8Array): string {
     if (start < key.length) text += escaped(key.subarray(start, ++start));
   }
   return text;
+}
+
+/** Escapes blanks that would not be seen, as in `theme\x20`. */
+export function withVisibleBlanks(text: string): string {
+  return text.replace(UNSEEN, (blank) => escaped(utf8(blank)));
 }
 
 /** Decodes from `start` up to the first byte that is not valid UTF-8. */

@@ -1,6 +1,6 @@
 /** Turns the responses of Inspect.Top into text. */
 
-import { keyText } from "../../base/text/key_text.ts";
+import { keyText, withVisibleBlanks } from "../../base/text/key_text.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { Load, TopResponse } from "../messages/mod.ts";
 
@@ -16,7 +16,7 @@ export function loadCells({ reads, writes, bytes, watchers, events, refusals }: 
 
 /** Returns a load's name, whatever bytes it has. A prefix ends in "*". */
 export function loadName({ kind, name }: Load): string {
-  const text = keyText(name);
+  const text = withVisibleBlanks(keyText(name));
   if (LOAD_KINDS[kind] === "otherClients") return "(other clients)";
   if (LOAD_KINDS[kind] === "user") return `user ${text}`;
   if (LOAD_KINDS[kind] !== "prefix") return text.replace(/\*$/, "\\x2a");

@@ -18,8 +18,8 @@ import {
   word,
 } from "../parts/command.tsx";
 import { count, counted, duration, id } from "../parts/format.ts";
-import { keyBytes } from "../../base/text/key_text.ts";
-import { shownKey, withVisibleBlanks } from "../parts/names.ts";
+import { keyBytes, withVisibleBlanks } from "../../base/text/key_text.ts";
+import { shownKey } from "../parts/names.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem, Table } from "../parts/screen.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";

@@ -2,7 +2,7 @@ import { Auth } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { argument, type Commands, gateway, keelson, typescript } from "../../parts/command.tsx";
 import { Tag } from "../../parts/icons.tsx";
-import { withVisibleBlanks } from "../../parts/names.ts";
+import { withVisibleBlanks } from "../../../base/text/key_text.ts";
 import { Rows } from "../../parts/rows.tsx";
 import { Choice, Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";

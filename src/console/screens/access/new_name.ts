@@ -1,5 +1,5 @@
 import { ask } from "../../parts/ask.tsx";
-import { withVisibleBlanks } from "../../parts/names.ts";
+import { withVisibleBlanks } from "../../../base/text/key_text.ts";
 import type { Written } from "../../parts/write.tsx";
 
 /** Calls `create`, after a confirmation if the name has blanks that are easily overlooked. */
