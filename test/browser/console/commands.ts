@@ -93,6 +93,29 @@ export async function commands(trial: Trial): Promise<void> {
     }
   });
 
+  await trial.run("the commands of a search look at values only with Search values", async () => {
+    await etcd.put("haystack", "A NÉEDLE (1+1)");
+    await etcd.put("straw", "a néedle 11");
+    for (const values of ["", "1"]) {
+      const texts = await shownAt(`keys?find=${encodeURIComponent("néedle (1+1)")}&values=${values}`);
+      check(texts.length === 2, `there are ${texts.length} commands`);
+      for (const text of texts) {
+        const { output } = await run(["bash", "-c", text]);
+        const lists = (key: string) => output.includes(key) || output.includes(btoa(key));
+        check(lists("haystack") === (values !== "") && !lists("straw"), `${text} prints ${output}`);
+      }
+    }
+  });
+
+  await trial.run("the busiest keys and their command tell names apart that differ in a space", async () => {
+    await using _writes = new Traffic(etcd, (count) => count % 2 === 0 ? "a/theme" : "a/theme ");
+    const [command] = await shownAt("requests?view=busiest");
+    await page.getByRole("button", { name: "Close", exact: true }).click();
+    for (const name of ["a/theme", "a/theme\\x20"]) await page.getByRole("cell", { name, exact: true }).waitFor();
+    const output = await runInShell(command);
+    check(/a\/theme\s/.test(output) && output.includes("a/theme\\x20"), `${command} prints ${output}`);
+  });
+
   await trial.run("the commands for a lock only read it", async () => {
     const before = await etcd.count("nightly/");
     for (const text of await shownAt("leases?lock=nightly")) {

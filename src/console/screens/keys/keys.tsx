@@ -20,13 +20,12 @@ import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { go, href, route } from "../../route.ts";
 import { mayChange, permitted, who } from "../../session.ts";
-import type { Role } from "../access/permissions.ts";
 import { readRole } from "../access/read.ts";
 import { Found } from "./found.tsx";
 import { NewKey } from "./key_editor.tsx";
 import { KeyTree } from "./key_tree.tsx";
 import { KeyView } from "./key_view.tsx";
-import { searchCommand } from "./search_command.ts";
+import { searchCommands } from "./search_command.ts";
 
 const Rollback = lazy(async () => (await import("../../parts/rollback/mod.tsx")).Rollback);
 
@@ -35,6 +34,7 @@ export function Keys() {
   const key = getKey("key");
   const folder = getKey("folder");
   const find = get("find");
+  const isInValues = get("values") !== "";
   const revision = getRevision("revision") ?? "";
   const isNew = get("new") !== "";
   const isRollback = get("rollback") !== "" && folder !== "" && mayChange(prefixSpan(keyBytes(folder)));
@@ -48,9 +48,12 @@ export function Keys() {
   const [writable] = [...clip(permitted("write"), prefixSpan(keyBytes(parent))), ...permitted("write")];
   const create = () => go("keys", { new: "1", folder: shownKey(writable.start).replace(/^\\x00$/, "") });
   useShortcuts(writable ? [{ keys: "n", text: "New key", run: create }] : []);
+  const commands = find !== "" && key === ""
+    ? searchCommands(find, isInValues, roles)
+    : commandsOf(key, parent, revision);
   return (
     <>
-      <Head title="Keys" commands={commandsOf(key, parent, find, revision, roles)}>
+      <Head title="Keys" commands={commands}>
         {revision !== "" && (
           <span class="tag warn">
             As it was at revision {revision} · <a href={href("keys", { key, folder })}>back to now</a>
@@ -64,7 +67,7 @@ export function Keys() {
       <div class={`split${key !== "" || isNew || isRollback ? " chosen" : ""}`}>
         {find === ""
           ? <KeyTree key={revision} chosen={key || folder} revision={revision} />
-          : <Found text={find} isInValues={get("values") !== ""} chosen={key} />}
+          : <Found text={find} isInValues={isInValues} chosen={key} />}
         <section class="detail" aria-label={isNew ? "New key" : "Chosen key"}>
           {isNew
             ? <NewKey key={folder} folder={folder} />
@@ -96,7 +99,7 @@ function Nothing() {
   );
 }
 
-function commandsOf(key: string, folder: string, find: string, revision: string, roles: readonly Role[]): Commands {
+function commandsOf(key: string, folder: string, revision: string): Commands {
   const at = revision === "" ? "" : ` --rev ${revision}`;
   const past = revision === "" ? "" : `revision=${revision}`;
   if (key !== "") {
@@ -108,13 +111,6 @@ function commandsOf(key: string, folder: string, find: string, revision: string,
       typescript: typescript(
         `const entry = await etcd.get(${keyLiteral(key)}${revision === "" ? "" : `, { revision: ${revision} }`});`,
       ),
-    };
-  }
-  if (find !== "") {
-    const command = searchCommand(find, roles);
-    return {
-      ...command === undefined ? {} : { keelson: command },
-      curl: curlCall(Inspect.search, { text: base64(keyBytes(find)) }, true),
     };
   }
   return {
