@@ -6,6 +6,7 @@ import { ask, AskedQuestion } from "./parts/ask.tsx";
 import { showCommands, ShownCommands } from "./parts/command.tsx";
 import { drafts, dropDraft } from "./drafts.ts";
 import { forgetKept } from "./kept.ts";
+import { usePagePosition } from "./page_position.ts";
 import { followedBy } from "./parts/format.ts";
 import { Icon, Mark } from "./parts/icons.tsx";
 import { dismissNotice, ShownNotice } from "./parts/notice.tsx";
@@ -25,6 +26,7 @@ export function Frame() {
   useRunning(followOverview, []);
   useEvery(PERMISSIONS_REFRESH_MS, refreshWho);
   const main = useRef<HTMLElement>(null);
+  usePagePosition(main, route.value);
   const { screen } = route.value;
   const { title, Screen } = SCREENS.find(({ name }) => name === screen) ?? SCREENS[0];
   useEffect(() => {

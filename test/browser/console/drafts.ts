@@ -70,6 +70,36 @@ export async function drafts(trial: Trial): Promise<void> {
     check(await page.getByText("Unsaved draft").count() === 0, "a draft is left");
   });
 
+  await trial.run("a new key keeps its name and TTL after Back while its value is empty", async () => {
+    await click("New key");
+    await typeInto(page.getByLabel("Name"), "unfinished");
+    await typeInto(page.getByLabel("TTL"), "24h");
+    await page.getByRole("link", { name: "Leases" }).click();
+    await page.getByRole("link", { name: "Unsaved draft" }).waitFor();
+    await page.goBack();
+    await page.getByRole("heading", { name: "New key" }).waitFor();
+    check(await page.getByLabel("Name").inputValue() === "unfinished", "the name is lost");
+    check(await page.getByLabel("TTL").inputValue() === "24h", "the TTL is lost");
+    await click("Cancel");
+    await click("Discard");
+    await sees(page, "Select a key");
+  });
+
+  await trial.run("a page keeps its scroll position after Back, and another page begins at its top", async () => {
+    for (let index = 0; index < 60; index++) await etcd.put(`folder${index}/key`, "value");
+    const isAt = (top: number) => page.waitForFunction((top) => document.querySelector("main")!.scrollTop === top, top);
+    await page.getByRole("link", { name: "Space", exact: true }).click();
+    await page.getByText("folder59/").first().waitFor();
+    await page.getByRole("heading", { name: "Space", level: 1 }).hover();
+    await page.mouse.wheel(0, 400);
+    await isAt(400);
+    await page.getByRole("link", { name: "Metrics" }).click();
+    await page.getByRole("heading", { name: "Metrics", level: 1 }).waitFor();
+    await isAt(0);
+    await page.goBack();
+    await isAt(400);
+  });
+
   for (const [syntax, stored, broken] of [["JSON", '{"a":1}', '{"a":1},'], ["YAML", "a: 1\n", "a: b: 1"]]) {
     await trial.run(`text that breaks ${syntax} is saved only after a question`, async () => {
       await edit(syntax, stored, broken);

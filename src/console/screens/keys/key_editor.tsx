@@ -220,7 +220,11 @@ export function NewKey({ folder }: { readonly folder: string }) {
   const [ttl, setTtl] = useState(draft?.ttl ?? "");
   const [problem, setProblem] = useProblem();
   const editor = useRef<Editor | undefined>(undefined);
-  const keep = (text: string) => text === "" ? dropDraft(findDraft()) : keepDraft({ name, text, format, ttl });
+  const keep = (text: string) => {
+    const isUntouched = text === "" && ttl === "" && (name === "" || name === folder);
+    if (isUntouched) dropDraft(findDraft());
+    else keepDraft({ name, text, format, ttl });
+  };
   // A layout effect saves the draft at once. `useEffect` waits for the next frame, and never runs if the user leaves
   // before that.
   useLayoutEffect(() => keep(editor.current?.text() ?? text), [name, format, ttl]);
