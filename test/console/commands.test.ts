@@ -36,7 +36,7 @@ const { who } = await import("../../src/console/session.ts");
 const { overview } = await import("../../src/console/cluster.ts");
 const { base64, curlCall, gateway, prerequisitesOf, typescript } = await import("../../src/console/parts/command.tsx");
 const history = await import("../../src/console/screens/history_commands.ts");
-const { searchCommand } = await import("../../src/console/screens/keys/search_command.ts");
+const { searchCommands } = await import("../../src/console/screens/keys/search_command.ts");
 who.value = await ann.call(Inspect.whoAmI, {});
 
 afterAll(async () => {
@@ -64,8 +64,10 @@ test("the watch of a key's history starts at the oldest revision that a compacti
 }, TIMEOUT_MS);
 
 test("a search reads only the ranges that the user may read", async () => {
-  expect(await shell(searchCommand("THEME", [{ name: "app", permissions }])!)).toBe("app/theme\nb/theme\n");
-  expect(searchCommand("theme", [])).toBeUndefined();
+  expect(await shell(searchCommands("THEME", false, [{ name: "app", permissions }]).keelson!)).toBe(
+    "app/theme\nb/theme\n",
+  );
+  expect(searchCommands("theme", false, []).keelson).toBeUndefined();
 }, TIMEOUT_MS);
 
 testWith([onPath("curl"), onPath("jq")], "curl logs in", async () => {

@@ -1,7 +1,7 @@
 /** The commands that answer an operator's questions about space, locks, leases and changes. */
 
 import { afterAll, expect, test } from "bun:test";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { KV, Lease } from "../../../src/client/messages/mod.ts";
@@ -146,7 +146,7 @@ test("top prints once without a terminal, with a watched prefix and a key whose 
 }, 30_000);
 
 test("top uses the Keelson member among endpoints that lack its method", async () => {
-  const other = createServer().on("stream", (stream) => {
+  const other = createServer().on("stream", (stream: ServerHttp2Stream) => {
     stream.respond({ ":status": 200, "content-type": "application/grpc", "grpc-status": "12" }, { endStream: true });
   });
   await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
