@@ -3,8 +3,7 @@
 import { type Condition, condition, conditionOf, find } from "../../base/conditions/condition.ts";
 import { nameOf } from "../../cluster/membership/mod.ts";
 import { backupText, type Survey } from "../overview/mod.ts";
-import { metricOf } from "./measure.ts";
-import { frontCountOf } from "./sizing.ts";
+import { metricOf, sumOf } from "./measure.ts";
 
 /** A compaction that is older than this does not show that something compacts regularly. */
 const COMPACTION_AGE_MS_MAX = 3_600_000;
@@ -66,5 +65,7 @@ export function mainThreadCondition(first: Sample, second: Sample): Condition | 
     return condition("MAIN_THREAD_STARVED", { ...facts, waitPercent });
   }
   if (percent < BUSY_PERCENT) return condition("MAIN_THREAD_FREE", facts);
-  return condition(frontCountOf(second.page) === 0 ? "MAIN_THREAD_SHARED" : "MAIN_THREAD_FULL", facts);
+  const growthOf = (name: string): number => sumOf(second.page, name) - sumOf(first.page, name);
+  const isRelayed = growthOf("keelson_front_calls_total") > growthOf("grpc_server_started_total") / 2;
+  return condition(isRelayed ? "MAIN_THREAD_FULL" : "MAIN_THREAD_SHARED", facts);
 }

@@ -71,6 +71,14 @@ export function metricOf(page: string, name: string): number {
   return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1].replace("Inf", "Infinity"));
 }
 
+/** The sum of a metric over all its labels. It is 0 if the page lacks the metric. */
+export function sumOf(page: string, name: string): number {
+  return [...page.matchAll(new RegExp(`^${name}\\{.*\\} (\\S+)$`, "gm"))].reduce(
+    (sum, [, value]) => sum + Number(value),
+    0,
+  );
+}
+
 /** Reads the state of the backup from a page of Prometheus metrics. */
 export function backupOf(page: string): Measurements {
   const valueOf = (name: string) => metricOf(page, `keelson_backup_${name}`);

@@ -40,7 +40,7 @@ export function memoryConditions(page: string): Condition[] {
   return [condition("MEMORY_SUFFICES", facts), ...isCacheLarge ? [condition("CACHE_TOO_LARGE", { cacheBytes })] : []];
 }
 
-export function frontCountOf(page: string): number {
+function frontCountOf(page: string): number {
   return page.match(/^keelson_front_connections\{/gm)?.length ?? 0;
 }
 

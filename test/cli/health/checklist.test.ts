@@ -74,13 +74,17 @@ test.each([
 });
 
 test.each([
-  [10.3, "", "MAIN_THREAD_FREE"],
-  [10.9, "", "MAIN_THREAD_SHARED"],
-  [10.9, 'keelson_front_connections{front="0"} 1', "MAIN_THREAD_FULL"],
-  [0.1, "", undefined],
-])("doctor says whether more cores would help, at %d s of CPU time after 10", (seconds, more, code) => {
+  [10.3, 0, "MAIN_THREAD_FREE"],
+  [10.9, 0, "MAIN_THREAD_SHARED"],
+  [10.9, 0.01, "MAIN_THREAD_SHARED"],
+  [10.9, 0.9, "MAIN_THREAD_FULL"],
+  [0.1, 0, undefined],
+])("doctor says whether more cores would help, at %d s of CPU time after 10", (seconds, relayedShare, code) => {
   const sample = (seconds: number, atMs: number) => ({
-    page: `keelson_main_thread_cpu_seconds_total ${seconds}\nprocess_start_time_seconds 0\n${more}`,
+    page: `keelson_main_thread_cpu_seconds_total ${seconds}\nprocess_start_time_seconds 0\n` +
+      `grpc_server_started_total{grpc_method="Put"} ${atMs}\nkeelson_front_calls_total{front="0"} ${
+        relayedShare * atMs
+      }\n`,
     atMs,
   });
   expect(mainThreadCondition(sample(10, 99_000), sample(seconds, 100_000))?.code).toBe(code as never);
