@@ -8,7 +8,7 @@ import {
   descriptorLimit,
   memoryLimit,
   reservableSize,
-  taskLimit,
+  spareTaskCount,
 } from "../io/system/mod.ts";
 import { spareSize } from "../member/mod.ts";
 import { gauge, type Metric } from "../observability/prometheus/mod.ts";
@@ -21,14 +21,14 @@ const CORE_COUNT_MIN = 3;
  * this, the main thread is the bottleneck.
  */
 const AUTO_COUNT_MAX = 8;
-/** Under a lower limit on threads, the runtime's own may need all that are left. */
-const TASK_LIMIT_MIN = 256;
+/** If the system allows fewer further threads than this, the runtime's own may need them all. */
+const SPARE_TASKS_MIN = 128;
 
 export interface ProcessLimits {
   readonly coreCount: number;
   readonly memorySize: number;
   readonly reservableSize: number;
-  readonly taskCount: number;
+  readonly spareTaskCount: number;
   readonly descriptorCount: number;
 }
 
@@ -42,7 +42,7 @@ function ownLimits(): ProcessLimits {
     coreCount: cpuLimit(),
     memorySize: memoryLimit(),
     reservableSize: reservableSize(),
-    taskCount: taskLimit(),
+    spareTaskCount: spareTaskCount(),
     descriptorCount: descriptorLimit(),
   };
 }
@@ -57,7 +57,7 @@ export function autoFrontCount(settings: AutoSettings): number {
  */
 export function frontCountFor(settings: AutoSettings, limits: ProcessLimits): number {
   // The runtime crashes at a limit on reserved or locked memory, and a thread would bring it 140 MB nearer to that.
-  const mayCrash = limits.reservableSize < Infinity || settings.memoryMlock || limits.taskCount < TASK_LIMIT_MIN;
+  const mayCrash = limits.reservableSize < Infinity || settings.memoryMlock || limits.spareTaskCount < SPARE_TASKS_MIN;
   if (mayCrash || limits.coreCount < CORE_COUNT_MIN) return 0;
   const memorySize = Math.min(limits.memorySize, settings.frontThreadsAutoBytes || Infinity);
   return Math.floor(Math.min(

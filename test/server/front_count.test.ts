@@ -11,7 +11,7 @@ const LARGE = {
   coreCount: 64,
   memorySize: 256e9,
   reservableSize: Infinity,
-  taskCount: Infinity,
+  spareTaskCount: Infinity,
   descriptorCount: 65_536,
 };
 
@@ -41,7 +41,9 @@ test.each([["0", 8], ["536870912", 0], ["2Gi", 3]])("front-threads-auto-bytes %s
 });
 
 test("no thread starts under a limit at which it could end the process, or would take a client's descriptor", () => {
-  const limits = [{ reservableSize: 64e9 }, { taskCount: 100 }, { descriptorCount: 1024 }, { descriptorCount: 1400 }];
+  const limits = [{ reservableSize: 64e9 }, { spareTaskCount: 100 }, { descriptorCount: 1024 }, {
+    descriptorCount: 1400,
+  }];
   expect(limits.map((one) => countFor(one))).toEqual([0, 0, 0, 3]);
   expect(countFor({}, { ETCD_MEMORY_MLOCK: "true" })).toBe(0);
   expect(connectionsFor(1400, 3)).toBe(connectionsFor(1400));

@@ -55,10 +55,17 @@ export function reservableSize(read: Read = readOrEmpty): number {
   );
 }
 
-/** The most threads and processes that `ulimit -u` and the cgroup allow. The runtime crashes if it gets no thread. */
-export function taskLimit(read: Read = readOrEmpty): number {
-  const ofUser = Number(/^Max processes +(\d+)/m.exec(read("/proc/self/limits"))?.[1] ?? Infinity);
-  return Math.min(ofUser, cgroupLimit(read, "pids", (readHere) => [Number(readHere("pids.max"))]));
+/**
+ * Returns how many more threads `ulimit -u` and the cgroup allow at least. The runtime crashes if it gets no thread of
+ * its own. The system does not show a user's tasks, so all tasks count against that limit.
+ */
+export function spareTaskCount(read: Read = readOrEmpty): number {
+  const userLimit = Number(/^Max processes +(\d+)/m.exec(read("/proc/self/limits"))?.[1] ?? Infinity);
+  const taskCount = Number(/\/(\d+)/.exec(read("/proc/loadavg"))?.[1] ?? 0);
+  const ofCgroup = cgroupLimit(read, "pids", (readHere) => [
+    Math.max(1, Number(readHere("pids.max") || NaN) - Number(readHere("pids.current"))),
+  ]);
+  return Math.min(userLimit - taskCount, ofCgroup);
 }
 
 /**

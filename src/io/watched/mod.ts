@@ -6,6 +6,19 @@ import { type Condition, condition } from "../../base/conditions/condition.ts";
 /** Called when files that had loaded can no longer be loaded. It is called once for each change to the files. */
 export type OnBroken = (paths: readonly string[], reason: Error) => void;
 
+/** What this thread has last read from each pipe, and what the thread that started it had read. */
+const readPipes = new Map<string, Uint8Array>();
+let inheritedPipes: ReadonlyMap<string, Uint8Array> | undefined;
+
+/** The contents of the pipes that this thread has read, for `inheritPipes` on a thread that needs the same files. */
+export function pipeContents(): ReadonlyMap<string, Uint8Array> {
+  return readPipes;
+}
+
+export function inheritPipes(contents: ReadonlyMap<string, Uint8Array>): void {
+  inheritedPipes = contents;
+}
+
 /**
  * A value that is parsed from several files, such as a certificate and its key, and reloaded when they change. Invalid
  * contents never take effect: if a certificate is replaced before its key, the old pair stays in use until both match.
@@ -15,7 +28,7 @@ export class WatchedFiles<T> {
   readonly #read: (files: readonly Uint8Array[]) => T;
   readonly #onBroken: OnBroken;
   /** The contents of pipes, as in `--key <(command)`. A second read would find a pipe empty, or wait for a writer. */
-  readonly #piped = new Map<string, Uint8Array>();
+  readonly #piped = new Map<string, Uint8Array>(inheritedPipes);
   #stamp: string;
   #current: T;
   /** The files' fingerprint when they were last checked. It differs from `#stamp` while they cannot be read. */
@@ -79,7 +92,10 @@ export class WatchedFiles<T> {
   #readNow(): T {
     return this.#read(this.paths.map((path) => {
       const bytes = this.#piped.get(path) ?? readFileSync(path);
-      if (statSync(path).isFIFO()) this.#piped.set(path, bytes);
+      if (!statSync(path).isFile()) {
+        this.#piped.set(path, bytes);
+        readPipes.set(path, bytes);
+      }
       return bytes;
     }));
   }

@@ -71,7 +71,9 @@ export class Front {
     this.tell(adoption);
   }
 
+  /** Their calls end too. Otherwise a client that has gone elsewhere would still be granted the lock that it waited for. */
   interruptConnections(): void {
+    this.relay?.abortCalls();
     for (const connection of this.#connections.values()) interruptConnection(connection);
   }
 

@@ -8,11 +8,12 @@ import { parentPort, workerData } from "node:worker_threads";
 import { serviceDescriptors } from "../../api/mod.ts";
 import { Budget } from "../../transport/admission/mod.ts";
 import { ClientServer, frontOptions, type ListenUrl } from "../../http/mod.ts";
+import { sleep } from "../../io/clock.ts";
 import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
 import type { Network, StreamAcceptor, TlsServer } from "../../io/net.ts";
 import { adoptConnection, loadSocketOptions, systemClock, systemNetwork, systemWaker } from "../../io/system/mod.ts";
 import { FrontRelay, Mirror } from "../../transport/rpc/relay/mod.ts";
-import { namesUser, Security } from "../../transport/tls/mod.ts";
+import { inheritPipes, namesUser, Security } from "../../transport/tls/mod.ts";
 import { consoleFiles } from "../console_page.ts";
 import type { Adoption, FrontSetup, Order, Report } from "./messages.ts";
 import { tellingOfChanges } from "./tls_files.ts";
@@ -22,6 +23,9 @@ const FRONT_REPORTS_MAX = 256;
 
 /** How often statistics are reported. The reports also show the `FrontSupervisor` that an idle thread runs. */
 const STATISTICS_INTERVAL_MS = 1000;
+
+/** A connection may have waited for this thread to start, so it gets this long to show its first request before a stop. */
+const FIRST_REQUEST_MS = 100;
 
 interface Opened {
   readonly server: ClientServer;
@@ -37,6 +41,7 @@ const listeners: { readonly acceptor: StreamAcceptor; readonly tls: TlsServer | 
 const opening: Promise<Opened | undefined> = open()
   .catch((error: Error) => void report({ kind: "cannot serve", reason: error.message }));
 let droppedReportCount = 0;
+let adoptedMs = -Infinity;
 
 parentPort!.on("message", async (order: Order) => {
   const opened = await opening;
@@ -56,6 +61,7 @@ systemClock.every(STATISTICS_INTERVAL_MS, async () => {
 /** Rejects if the TLS files cannot be read. */
 async function open(): Promise<Opened> {
   await loadSocketOptions();
+  inheritPipes(setup.pipes);
   // The audit log must not lose a refusal. There is at most one for each connection that the core thread has passed.
   const security = setup.security &&
     await Security.open(setup.security, log, "client", (refused) => report({ kind: "handshake refused", refused }));
@@ -98,14 +104,21 @@ async function obey(order: Order, { server, security }: Opened): Promise<void> {
     case "outage":
       return server.setOutage(order.outage);
     case "stop":
-      return await server.stop(order.deadlineMs);
+      return await stop(server, order.deadlineMs);
   }
 }
 
 function adopt({ connection, position, isNewcomer }: Adoption): void {
   const { acceptor, tls } = listeners[position];
+  adoptedMs = systemClock.monotonicMs();
   budget.adopt(connection.remoteAddress, isNewcomer);
   adoptConnection(connection, acceptor, tls);
+}
+
+async function stop(server: ClientServer, deadlineMs: number): Promise<void> {
+  const waitMs = Math.min(deadlineMs, Math.max(0, adoptedMs + FIRST_REQUEST_MS - systemClock.monotonicMs()));
+  if (waitMs > 0) await sleep(systemClock, waitMs);
+  await server.stop(deadlineMs - waitMs);
 }
 
 /** The client connects again, and then reaches a thread that serves. */

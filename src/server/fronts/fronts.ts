@@ -13,7 +13,7 @@ import type { Metric } from "../../observability/prometheus/mod.ts";
 import type { Budget } from "../../transport/admission/mod.ts";
 import type { Method } from "../../transport/rpc/call/mod.ts";
 import { CoreRelay, Mirror, mirrorMemory, type RelayedServices } from "../../transport/rpc/relay/mod.ts";
-import type { CertificateUse, RefusedHandshake, Security } from "../../transport/tls/mod.ts";
+import { type CertificateUse, pipeContents, type RefusedHandshake, type Security } from "../../transport/tls/mod.ts";
 import { Front } from "./front.ts";
 import type { FrontUrls, Report, StateOrder } from "./messages.ts";
 import { frontMetrics } from "./metrics.ts";
@@ -31,7 +31,7 @@ const CORE_CONNECTIONS_MAX = 2;
  */
 const EARLY_THREAD_COUNT = 3;
 const CONNECTIONS_PER_THREAD = { early: 4, further: 50 };
-/** After a thread could not read the TLS files, no other starts for this long. */
+/** After a thread has failed to start, no other starts for this long. */
 const RESTART_DELAY_MS = 60_000;
 /** How long a stopping member waits for its front threads to end. */
 const EXIT_MS = 500;
@@ -64,7 +64,7 @@ export class Fronts {
   constructor(options: FrontsOptions) {
     this.#options = options;
     this.supervisor = new FrontSupervisor(this.#tasks, options.log);
-    while (!options.isOnDemand && this.#fronts.size < options.countMax) this.#startThread();
+    for (let i = 0; !options.isOnDemand && i < options.countMax; i++) this.#startThread();
   }
 
   /** The bytes of memory that the running threads may take. */
@@ -135,7 +135,7 @@ export class Fronts {
     }
     const countMax = CONNECTIONS_PER_THREAD[this.#fronts.size < EARLY_THREAD_COUNT ? "early" : "further"];
     const hasRoom = least !== undefined && least.connectionCount < countMax;
-    return hasRoom || !this.#mayStartThread() ? least : this.#startThread();
+    return hasRoom || !this.#mayStartThread() ? least : this.#startThread() ?? least;
   }
 
   /** A new thread reads the TLS files, so it cannot start while the others use the last good contents of one. */
@@ -145,11 +145,25 @@ export class Fronts {
     return security === undefined || security.fileConditions.length === 0;
   }
 
-  #startThread(): Front {
+  /** Returns undefined if the system refuses another thread. */
+  #startThread(): Front | undefined {
     const { urls, httpUrls, settings, tally, security, log } = this.#options;
-    this.#mirror ??= new Mirror(mirrorMemory());
-    const setup = { urls, httpUrls, settings, tally, mirror: this.#mirror.memory, security: security?.currentOptions };
-    const front = new Front(this.#startedCount++, setup, this.#onReport);
+    const mirror = (this.#mirror ??= new Mirror(mirrorMemory())).memory;
+    const setup = {
+      urls,
+      httpUrls,
+      settings,
+      tally,
+      mirror,
+      security: security?.currentOptions,
+      pipes: pipeContents(),
+    };
+    let front: Front;
+    try {
+      front = new Front(this.#startedCount++, setup, this.#onReport);
+    } catch (error) {
+      return void this.#onStartFailed((error as Error).message);
+    }
     log.info("started a front thread", { front: front.number });
     this.#fronts.add(front);
     this.supervisor.add(front, front.number);
@@ -163,9 +177,13 @@ export class Fronts {
     front.relay = new CoreRelay({ ...this.#services, end: front.end, mirror: this.#mirror! });
   }
 
-  async #discard(front: Front, error: string): Promise<void> {
+  #onStartFailed(error: string): void {
     this.#options.log.warn("a front thread cannot start; other threads serve the clients", { error });
     this.#mayStartMs = systemClock.monotonicMs() + RESTART_DELAY_MS;
+  }
+
+  async #discard(front: Front, error: string): Promise<void> {
+    this.#onStartFailed(error);
     this.#fronts.delete(front);
     this.supervisor.delete(front);
     await front.stop(EXIT_MS);

@@ -20,6 +20,8 @@ export interface FrontSetup extends FrontUrls {
   readonly tally: Tally;
   readonly settings: BudgetSettings;
   readonly security: SecurityOptions | undefined;
+  /** The TLS files that can be read only once. */
+  readonly pipes: ReadonlyMap<string, Uint8Array>;
   /** An integer in shared memory, which counts this thread's reports that the core thread has not read. */
   readonly unreadCount: Int32Array;
 }

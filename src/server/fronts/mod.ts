@@ -6,7 +6,7 @@
  * Invariants
  * 1. With `--front-threads 0`, no thread starts. With `auto`, none starts for a few connections.
  * 2. A front that fails or exits takes the process with it: its connections would otherwise keep their calls open and
- *    their memory reserved forever. One that cannot read the TLS files has served nothing, and is only discarded.
+ *    their memory reserved forever. One that cannot start has served nothing, and is only discarded.
  * 3. Only the core thread listens, so no other process can join the port, and the limits on connections are exact.
  * 4. A stalled front loses its connections, gets no new ones, and fails the member's health checks. A busy one, or a
  *    pause of the process, does not.

@@ -6,6 +6,7 @@ import {
   memoryLimit,
   reservableSize,
   shownMemorySize,
+  spareTaskCount,
 } from "../../../src/io/system/process_limits.ts";
 
 const V2 = "30 23 0:26 / /cg rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate";
@@ -84,4 +85,18 @@ test.each([
 
 test("a system without /proc does not limit reservations", () => {
   expect(reservableSize(() => "")).toBe(Infinity);
+});
+
+test("the tasks to spare are what the user's limit and the cgroup's leave", () => {
+  const files: Record<string, string> = {
+    "/proc/self/limits": "Max processes             1000                 2000                 processes\n",
+    "/proc/loadavg": "0.1 0.1 0.1 2/700 4242\n",
+    "/proc/self/cgroup": "0::/\n",
+    "/proc/self/mountinfo": "1 2 0:3 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
+  };
+  const spareWith = (max: string) => {
+    const all = { ...files, "/sys/fs/cgroup/pids.max": max, "/sys/fs/cgroup/pids.current": "90\n" } as typeof files;
+    return spareTaskCount((path) => all[path] ?? "");
+  };
+  expect(["", "max\n", "100\n", "90\n"].map(spareWith)).toEqual([300, 300, 10, 1]);
 });

@@ -1,10 +1,12 @@
 /** Real front threads behind a client port, as `auto` starts them on a large machine. */
 
 import { expect, test } from "bun:test";
+import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { conditionOf } from "../../../src/base/conditions/condition.ts";
 import { newTally } from "../../../src/base/tally.ts";
 import { makeConfig, parseArguments, Settings } from "../../../src/config/mod.ts";
 import { ClientServer } from "../../../src/http/mod.ts";
@@ -33,6 +35,7 @@ async function open(countMax: number, security?: Security) {
   const unused = { log: silentLogger, onHandshakeRefused: undefined };
   const fronts = new Fronts({ ...common, ...unused, settings, tally, security, countMax, isOnDemand: true });
   const server = await ClientServer.open({ ...common, network: systemNetwork, passOn: fronts.tryTake.bind(fronts) });
+  fronts.tellState({ kind: "waiting", conditions: [conditionOf("OPENING")], metrics: undefined });
   const port = Number(server.addresses[0].address.split(":")[1]);
   const sockets: Socket[] = [];
   return {
@@ -55,12 +58,17 @@ async function open(countMax: number, security?: Security) {
   };
 }
 
-async function tlsFiles() {
+async function tlsFiles(isKeyPiped = false) {
   const directory = mkdtempSync(join(tmpdir(), "keelson-fronts-"));
   const [certificate, key] = [join(directory, "server.crt"), join(directory, "server.key")];
   const server = await (await Authority.create("a CA")).issue("server", { names: ["127.0.0.1"] });
   writeFileSync(certificate, server.certificate);
-  writeFileSync(key, server.key);
+  if (isKeyPiped) {
+    execFileSync("mkfifo", [key]);
+    spawn("sh", ["-c", 'printf %s "$1" >"$0"', key, server.key]);
+  } else {
+    writeFileSync(key, server.key);
+  }
   const flags = new Settings();
   parseArguments([`--cert-file=${certificate}`, `--key-file=${key}`, ...urlFlags("https")], flags);
   const { client: security } = await openSecurity(makeConfig(flags), silentLogger as ProcessLogger, undefined);
@@ -103,4 +111,26 @@ test("a thread that cannot read the TLS files ends its connection, and not the p
   port.sockets.splice(port.sockets.findIndex(({ readableEnded }) => readableEnded), 1);
   await until(() => port.budget.connections.used === 2, "the count of connections");
   expect(await port.growTo(4)).toEqual([]);
+}, 60_000);
+
+const PROBE = "GET /readyz?verbose HTTP/1.1\r\nhost: localhost\r\n\r\n";
+
+/** Sends a probe, which even a member that has not started responds to. Resolves to "" if the connection ends first. */
+function probe(socket: Socket): Promise<string> {
+  socket.write(PROBE);
+  return new Promise((resolve) => socket.once("data", (data) => resolve(`${data}`)).once("close", () => resolve("")));
+}
+
+test("a thread gets the key that the main thread has read from a pipe", async () => {
+  using files = await tlsFiles(true);
+  await using port = await open(2, files.security);
+  expect(await port.growTo(3)).toEqual([1]);
+  expect(await probe(port.sockets[2])).toStartWith("HTTP/1.1 ");
+}, 60_000);
+
+test("a stop does not reset a connection that waits for its thread to start", async () => {
+  await using port = await open(2);
+  await port.growTo(3);
+  const [response] = await Promise.all([probe(port.sockets[2]), port.fronts.stop(10_000)]);
+  expect(response).toStartWith("HTTP/1.1 ");
 }, 60_000);

@@ -82,6 +82,13 @@ export class CoreRelay {
     }
   }
 
+  /** Cancels the open calls without the front thread's help. Their lanes stay, in case that thread runs again. */
+  abortCalls(): void {
+    for (const lane of this.#lanes.values()) {
+      this.scheduler.forEach(lane.share.time, lane.calls.values(), (call) => call.abort(CANCELED));
+    }
+  }
+
   /**
    * Resumes waiting lanes after a lane has sent all its records. The first one resumes even if many lanes still wait
    * for the ring buffer, since other clients could otherwise starve it.

@@ -3,7 +3,7 @@ import { Budget, type BudgetShare, Reservation, STALL_MS, Use } from "../../../.
 import { Ring, ringMemory } from "../../../../src/transport/rpc/relay/ring.ts";
 import { nextId } from "../../../../src/transport/rpc/relay/records.ts";
 import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
-import { callUnary, startUnary, type UnaryCall, type UnaryMethod } from "../../../../src/transport/rpc/call/mod.ts";
+import { callUnary, type UnaryCall, type UnaryMethod } from "../../../../src/transport/rpc/call/mod.ts";
 import { CoreRelay, FrontRelay, linkEnds, Mirror, mirrorMemory } from "../../../../src/transport/rpc/relay/mod.ts";
 import { relayTo, wakerBy } from "../../../harness/relay.ts";
 import { ManualClock } from "../clock.ts";
@@ -146,7 +146,7 @@ test.each(["waits", "may block", "is canceled"])(
   },
 );
 
-test("a closed relay cancels its calls without the front's help, and takes no more", async () => {
+test("a relay cancels its calls without the front's help, and takes no more once it is closed", async () => {
   const clock = new ManualClock();
   const waker = wakerBy((wake) => clock.defer(wake));
   const [end, frontEnd] = linkEnds(4096);
@@ -160,13 +160,16 @@ test("a closed relay cancels its calls without the front's help, and takes no mo
     const remoteAddress = "127.0.0.1:1";
     const share = new Budget().share(remoteAddress);
     front.connect({ remoteAddress, hold() {}, release() {} }, share);
-    startUnary(front.methods(methods)[0] as UnaryMethod, pattern(1), { budget: share });
+    callUnary(front.methods(methods)[0] as UnaryMethod, pattern(1), { budget: share }).catch(() => {});
     await clock.settle();
   };
   await connectAndCall();
+  core.abortCalls();
+  expect(canceledCount).toBe(1);
+  await connectAndCall();
   core.close();
   await connectAndCall();
-  expect([core.callCount, canceledCount, budget.accountCount]).toEqual([1, 1, 0]);
+  expect([core.callCount, canceledCount, budget.accountCount]).toEqual([2, 2, 0]);
 });
 
 test("a request that is incomplete because the relay holds its client back has not stalled", async () => {
