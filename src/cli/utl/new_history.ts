@@ -3,26 +3,27 @@
  * revision, a compaction and a new ID. etcdutl has none of them.
  */
 
-import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
+import { clockRevision, RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import type { FlagValues } from "../../terminal/command_line/mod.ts";
 
 /** etcd's default for --initial-cluster-token. */
 export const ETCD_TOKEN = "etcd-cluster";
 
-/**
- * The clock's revision is 0 at this time, and grows faster than a cluster writes on average. It stays below 10^14 until
- * 2056, because Lua's JSON libraries, which some clients use, round to 14 digits.
- */
-const CLOCK_START_MS = Date.UTC(2025, 0, 1);
-const REVISIONS_PER_MS = 100;
+/** A single member's raise is at least twice that of several, which leaves room for the writes of their cluster. */
+const SINGLE_BUMP_MIN = 2 * RECOVERY_REVISION_BUMP;
 
 /**
  * Returns how far a restore raises the revision `latest` by default. Several members must all compute the same amount.
  * A single member goes by the clock instead, so that a second restore of one file starts above the writes of the first.
+ *
+ * After an earlier restore, `latest` may be near the clock's revision or ahead of it. A constant raise would then be the
+ * same at every time. So the raise follows a hyperbola that continues the clock's line, and never reaches the minimum.
  */
 export function defaultBump(latest: bigint, memberCount: number, nowMs: number): bigint {
-  const byClock = BigInt(Math.floor(nowMs - CLOCK_START_MS) * REVISIONS_PER_MS);
-  return memberCount === 1 && byClock > latest ? byClock - latest : BigInt(RECOVERY_REVISION_BUMP);
+  if (memberCount > 1) return BigInt(RECOVERY_REVISION_BUMP);
+  const toClock = clockRevision(nowMs) - Number(latest);
+  if (toClock >= 2 * SINGLE_BUMP_MIN) return BigInt(toClock);
+  return BigInt(SINGLE_BUMP_MIN + Math.ceil(SINGLE_BUMP_MIN ** 2 / (3 * SINGLE_BUMP_MIN - toClock)));
 }
 
 /** Returns how far a restore that runs once raises the revision above `newest`, the highest that clients may have seen. */

@@ -14,8 +14,6 @@ import { endRangesAt, isRanges, type LogPosition, recentRanges, type TermRange }
 
 /** The maximum number of ancestors that an incarnation records. */
 const ANCESTORS_MAX = 8;
-/** A restore that cannot go by the clock raises the revision by this, which allows for as many lost writes. */
-export const RECOVERY_REVISION_BUMP = 1_000_000_000;
 
 export interface IncarnationId {
   readonly clusterId: string;

@@ -82,12 +82,29 @@ test("a single member gets a random token even if its revision is kept", async (
   expect((await restore("keelson", flags)).clusterId).not.toBe((await restore("keelson", flags)).clusterId);
 });
 
-test("the raises of successive restores do not add up, and a clock that is behind still raises", () => {
-  const nowMs = Date.UTC(2030, 0, 1);
-  const first = 9n + defaultBump(9n, 1, nowMs);
-  expect(defaultBump(first, 1, nowMs + 60_000)).toBe(6_000_000n);
-  expect(defaultBump(first, 1, nowMs - 60_000)).toBe(1_000_000_000n);
-  expect(defaultBump(9n, 1, 0)).toBe(1_000_000_000n);
+const NOW_MS = Date.UTC(2030, 0, 1);
+const HOUR_MS = 3_600_000;
+const raise = (latest: bigint, memberCount: number, afterMs = 0) =>
+  latest + defaultBump(latest, memberCount, NOW_MS + afterMs);
+
+test("a single member starts a billion above several that have restored the same file, whatever the clock says", () => {
+  for (const latest of [9n, raise(9n, 1), raise(raise(9n, 1), 3), 90_000_000_000_000n]) {
+    for (const afterMs of [-NOW_MS, -60_000, 0, 60_000, 3 * HOUR_MS, 12 * HOUR_MS]) {
+      expect(raise(latest, 1, afterMs) - raise(latest, 3)).toBeGreaterThanOrEqual(1_000_000_000n);
+    }
+  }
+});
+
+test("a later restore starts higher, also if earlier restores have put the file ahead of the clock", () => {
+  for (let count = 0, latest = 9n; count < 5; count++, latest = raise(latest, 1)) {
+    for (let afterMs = 0; afterMs < 72 * HOUR_MS; afterMs += HOUR_MS / 2) {
+      expect(raise(latest, 1, afterMs + 1000) - raise(latest, 1, afterMs)).toBeGreaterThan(1000n);
+    }
+  }
+});
+
+test("the raises of successive restores do not add up", () => {
+  expect(raise(raise(raise(9n, 1), 1), 1, 24 * HOUR_MS)).toBe(raise(9n, 1, 24 * HOUR_MS));
 });
 
 /** Restores the file into `directory`. If `starts` is set, the member gets the mark that its first start would draw. */
@@ -109,7 +126,8 @@ test("several members refuse to go below an old directory beside theirs, and nam
   const old = await restoreInto(join(parent, "data.old"), ["--bump-revision=90000000000000", "--mark-compacted"], true);
   const refused = await restoreInto(join(parent, "data"), TWO);
   expect(refused).toMatchObject({ code: 1, error: expect.stringContaining(`reached revision ${old.revision} in `) });
-  expect((await restoreInto(join(parent, "data"), [...TWO, ...refused.advised])).revision).toBe(old.revision + 1e9);
+  const { revision } = await restoreInto(join(parent, "data"), [...TWO, ...refused.advised]);
+  expect(revision).toBeGreaterThan(old.revision + 1e9);
 });
 
 test("without an old directory, they log flags that pass a raise by the clock", async () => {
@@ -117,7 +135,7 @@ test("without an old directory, they log flags that pass a raise by the clock", 
   const { code, advised } = await restoreInto(join(mkdtempSync(join(root, "machine-")), "data"), TWO);
   expect([code, advised.length]).toEqual([0, 3]);
   expect((await restore("keelson", [...TWO, ...advised])).revision).toBeGreaterThan(revision);
-  expect(sufficientBump(9n, 0n, 0)).toBe(2_000_000_000n);
+  expect(sufficientBump(9n, 0n, 0)).toBeGreaterThan(2_000_000_000n);
 });
 
 test("a member of the same restore that has already started is no old directory", async () => {

@@ -1,0 +1,15 @@
+/** The revisions at which a restored or recovered cluster continues. */
+
+/** A restore that cannot go by the clock raises the revision by this, which allows for as many lost writes. */
+export const RECOVERY_REVISION_BUMP = 1_000_000_000;
+
+const CLOCK_START_MS = Date.UTC(2025, 0, 1);
+const REVISIONS_PER_MS = 100;
+
+/**
+ * Returns the revision that a restore aims for at this time. It grows faster than a cluster writes on average. It stays
+ * below 10^14 until 2056, because Lua's JSON libraries, which some clients use, round to 14 digits.
+ */
+export function clockRevision(nowMs: number): number {
+  return Math.floor(nowMs - CLOCK_START_MS) * REVISIONS_PER_MS;
+}
