@@ -429,7 +429,7 @@ export const AUTOPILOT_ROWS = {
   WAL_MISSING: [
     "problem",
     "the data directory has a database, but the WAL is missing",
-    "mount its volume, or correct --wal-dir. A restore without --wal-dir writes it to member/wal in the data directory: move it to --wal-dir. If the WAL is lost and no other member has the data, run keelson snapshot restore member/snap/db --skip-hash-check --initial-cluster-token NEW_TOKEN",
+    "mount its volume, or correct --wal-dir. A restore without --wal-dir writes it to member/wal in the data directory: move it to --wal-dir. If the WAL is lost and no other member has the data, run keelson snapshot restore member/snap/db --skip-hash-check --to-last-readable --initial-cluster-token NEW_TOKEN",
   ],
   HELD_FORKED: held(`it has forked from the cluster that serves, which may lack its writes: ${OTHERS}`),
   HELD_REPLACED: held(`a restore or a recovery has replaced its cluster, and may lack its writes: ${OTHERS}`),

@@ -57,7 +57,8 @@ export async function restoreSnapshot(
       source,
       flags.duration("timeout"),
       interruption.progress,
-      (database) => restoreFrom(database, plan, flags, console, interruption),
+      (database) =>
+        restoreFrom(database, { flags, interruption, plan, acceptsMissingWal: defaults === "etcdutl" }, console),
     );
     (await console.log()).info("restored snapshot", fields);
     return ExitCode.SUCCESS;
@@ -96,14 +97,13 @@ function readSourceFlags(
 
 async function restoreFrom(
   database: BoltDatabase,
-  plan: MemberPlan,
-  flags: FlagValues,
+  given: Omit<SourceWalOptions, "log">,
   console: Console,
-  interruption: RestoreInterruption,
 ): Promise<void> {
+  const { flags, interruption, plan } = given;
   if (!flags.boolean("skip-hash-check")) await checkDigest(database.file, interruption.progress);
   if (!flags.boolean("drop-damaged")) await refuseRecordedDamage(database);
-  const options = { flags, log: await console.log(), interruption, plan };
+  const options = { ...given, log: await console.log() };
   const state =
     await (flags.boolean("drop-damaged") ? salvageState(database, options) : verifiedState(database, options));
   try {

@@ -4,14 +4,14 @@
  * warns of it.
  *
  * A WAL that cannot be used to its end stops the command, until the operator accepts the loss with `--to-last-readable`.
- * A file without a WAL is only warned of, because runbooks for etcd copy the file alone.
+ * So does a member's directory that lacks its WAL. A lone file is only warned of, because runbooks for etcd copy it alone.
  */
 
 import * as fs from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { timeText } from "../../base/text/time_text.ts";
 import { DAMAGED_VALUE, type Disk, DiskError } from "../../io/disk.ts";
-import { systemDisk } from "../../io/system/mod.ts";
+import { canonicalPath, systemDisk } from "../../io/system/mod.ts";
 import { MetaKey, type OfflineState, OldRequestError } from "../../member/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { Entry } from "../../cluster/raft/mod.ts";
@@ -34,6 +34,8 @@ export interface SourceWalOptions {
   readonly log: CommandLog;
   readonly interruption: RestoreInterruption;
   readonly plan: MemberPlan;
+  /** Set for etcdutl, whose runbooks name the file in a member's directory wherever the WAL is. */
+  readonly acceptsMissingWal: boolean;
 }
 
 export interface WalChoice {
@@ -46,6 +48,8 @@ export interface WalChoice {
   readonly skips?: boolean;
   /** Whether `--to-last-readable` was given. */
   readonly acceptsLoss: boolean;
+  /** Whether a member's directory may lack its WAL. Default: only if `acceptsLoss`. */
+  readonly acceptsMissingWal?: boolean;
   /** Set if the new cluster has other members, which may be restored from copies of the file without this WAL. */
   readonly isOneOfSeveral?: boolean;
   /** Called before each entry is applied. It throws to interrupt the replay. */
@@ -72,7 +76,7 @@ interface Remainder {
  */
 export function applySourceWal(
   database: BoltDatabase,
-  { flags, log, interruption, plan }: SourceWalOptions,
+  { flags, log, interruption, plan, acceptsMissingWal }: SourceWalOptions,
   load: () => Promise<OfflineState>,
 ): Promise<OfflineState | undefined> {
   return applyWal(database, load, {
@@ -81,6 +85,7 @@ export function applySourceWal(
     named: flags.string("source-wal-dir"),
     skips: flags.boolean("skip-wal"),
     acceptsLoss: flags.boolean("to-last-readable"),
+    acceptsMissingWal,
     isOneOfSeveral: plan.members.length > 1,
     check: () => interruption.check(),
   });
@@ -88,7 +93,8 @@ export function applySourceWal(
 
 /** Warns if the WAL has entries that the database file lacks. Commands that describe only the file call this. */
 export async function warnOfWal(database: BoltDatabase, console: Console): Promise<void> {
-  const directory = walBeside(database.file.path);
+  const { path } = database.file;
+  const directory = walBeside(await pathInMember(path) ?? path);
   try {
     if (directory === "" || !await Wal.exists(systemDisk, directory)) return;
     const { entries } = await readRemainder(database, directory);
@@ -106,16 +112,31 @@ function walBeside(path: string): string {
 }
 
 /**
+ * Returns the path of a database file in a member's directory, or undefined for a lone copy. `path` may be a link to
+ * that file, and the directory may be a renamed copy.
+ */
+async function pathInMember(path: string): Promise<string | undefined> {
+  for (const file of [resolve(path), await canonicalPath(path)]) {
+    if (basename(file) !== "db" || basename(dirname(file)) !== "snap") continue;
+    const member = dirname(dirname(file));
+    if (basename(member) === "member" || await systemDisk.stat(join(member, "history")) !== undefined) return file;
+  }
+  return undefined;
+}
+
+/**
  * The state of `database` with its WAL applied, which the caller closes; undefined if there is nothing to apply. Throws
  * a CommandError, or a DiskError if there is no space to work in.
  */
 export async function applyWal(
   database: BoltDatabase,
   load: () => Promise<OfflineState>,
-  { log, verb, named = "", skips = false, acceptsLoss, isOneOfSeveral = false, check = () => {} }: WalChoice,
+  choice: WalChoice,
 ): Promise<OfflineState | undefined> {
+  const { log, verb, named = "", skips = false, acceptsLoss, isOneOfSeveral = false, check = () => {} } = choice;
   const { path } = database.file;
-  const directory = named || walBeside(path);
+  const memberPath = await pathInMember(path);
+  const directory = named || walBeside(memberPath ?? path);
   const skip = async (reason: string): Promise<undefined> => {
     if (named !== "") throw failed(`cannot use --source-wal-dir ${named}: ${reason}`);
     log.warn(`${verb} a database file without its WAL: writes after its last checkpoint are missing`, {
@@ -140,6 +161,8 @@ export async function applyWal(
   let isRead = false;
   try {
     if (directory === "" || !await Wal.exists(systemDisk, directory)) {
+      const isAccepted = acceptsLoss || choice.acceptsMissingWal;
+      if (named === "" && memberPath !== undefined && !isAccepted) throw missingWal(directory, verb);
       return await skip(
         `no WAL was found${
           named === "" && verb === "restoring" ? "; if the member's WAL exists, pass it with --source-wal-dir" : ""
@@ -265,5 +288,13 @@ function ambiguousSource(directory: string, entryCount: number): CommandError {
       "cluster must start from the same data\n" +
       "Restore a single member and add the others with --join. Or give every member a copy of this WAL with\n" +
       "--source-wal-dir. Or discard those entries on every member with --skip-wal.",
+  );
+}
+
+function missingWal(directory: string, verb: string): CommandError {
+  const remedy = verb === "restoring" ? "pass that directory with --source-wal-dir" : "link that directory there";
+  return failed(
+    `the member's directory has no WAL in ${directory}, so its last acknowledged writes may be missing\n` +
+      `If the member ran with --wal-dir, ${remedy}. To accept the loss, use --to-last-readable.`,
   );
 }

@@ -1,6 +1,16 @@
 /** Commands that read member/snap/db, whose member was killed with writes in its WAL only. */
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -76,7 +86,8 @@ test("the WAL beside the file is applied, its uncommitted end included, and is n
 
 test("export applies the WAL too, and commands that describe the file warn of it", async () => {
   const source = join(work, "member/snap/db");
-  const exportIt = () => runTool(["export", "--all", "--from", source, join(work, "export")], { program: "keelson" });
+  const exportIt = (...flags: string[]) =>
+    runTool(["export", "--all", "--from", source, join(work, "export"), ...flags], { program: "keelson" });
   expect((await exportIt()).out).toContain(`at revision ${REVISION} `);
   for (const command of [["hashkv"], ["snapshot", "status"]]) {
     expect((await runTool([...command, source])).error).toContain(
@@ -84,18 +95,54 @@ test("export applies the WAL too, and commands that describe the file warn of it
     );
   }
   rmSync(wal, { recursive: true });
-  const { out, logged } = await exportIt();
+  expect((await exportIt()).error).toContain("--to-last-readable");
+  const { out, logged } = await exportIt("--to-last-readable");
   expect([out, JSON.stringify(logged)])
     .toEqual([expect.stringContaining(`at revision ${FILE_REVISION} `), expect.stringContaining("without its WAL")]);
 });
 
-test("without a WAL it warns with the age of the file, and --source-wal-dir names one elsewhere", async () => {
+test("without a WAL etcdutl warns with the age of the file, and --source-wal-dir names one elsewhere", async () => {
   const elsewhere = join(work, "elsewhere");
   renameSync(wal, elsewhere);
   expect(await restore()).toEqual(fileAlone("--source-wal-dir"));
   expect(await restore("--source-wal-dir", `${elsewhere}/`)).toEqual({ revision: REVISION, warnings: "" });
   expect((await restore("--source-wal-dir", wal)).error).toContain("no WAL was found");
   expect((await restore("--source-wal-dir", elsewhere, "--skip-wal")).error).toContain("cannot be used together");
+});
+
+function restoreAsKeelson(source: string, ...flags: string[]) {
+  const target = join(mkdtempSync(join(work, "target-")), "data");
+  const args = ["snapshot", "restore", join(work, source), "--skip-hash-check", "--data-dir", target, ...flags];
+  return runTool(args, { program: "keelson" });
+}
+
+test("a member's directory that lacks its WAL is refused, until a flag names the WAL or gives it up", async () => {
+  const elsewhere = join(work, "elsewhere");
+  renameSync(wal, elsewhere);
+  symlinkSync(join(work, "member/snap/db"), join(work, "link"));
+  cpSync(join(work, "member"), join(work, "renamed"), { recursive: true });
+  mkdirSync(wal);
+  for (const source of ["member/snap/db", "link", "renamed/snap/db"]) {
+    for (const flags of [[], ["--drop-damaged"]]) {
+      expect((await restoreAsKeelson(source, ...flags)).error).toMatch(/--source-wal-dir.*--to-last-readable/s);
+    }
+  }
+  for (const flag of [`--source-wal-dir=${elsewhere}`, "--to-last-readable", "--skip-wal"]) {
+    expect((await restoreAsKeelson("member/snap/db", flag)).code).toBe(0);
+  }
+});
+
+test("a link to a member's file finds the WAL", async () => {
+  symlinkSync(join(work, "member/snap/db"), join(work, "link"));
+  const { logged } = await restoreAsKeelson("link");
+  expect(logged.find(({ fields }) => fields?.["file-revision"])?.fields).toMatchObject({ revision: REVISION });
+});
+
+test.each(["copy.db", "copy/db", "copy/snap/db"])("the lone copy %s is restored with a warning", async (copy) => {
+  cpSync(join(work, "member/snap/db"), join(work, copy));
+  const { code, logged } = await restoreAsKeelson(copy);
+  expect([code, JSON.stringify(logged.filter(({ level }) => level === "warn"))])
+    .toEqual([0, expect.stringContaining("without its WAL")]);
 });
 
 test("the WAL of another member is not applied", async () => {
