@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { RELAYED_HOST } from "../../src/base/addresses.ts";
 import { latin1, utf8 } from "../../src/base/bytes.ts";
+import { summaryOf } from "../../src/cluster/membership/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
@@ -42,6 +43,18 @@ test("only root's certificate reads and writes", async () => {
   expect(await server.errorOf(KV.method.put, KEY, ROOT)).toBe("no error");
   expect(server.member.conditions).toMatchObject([{ code: "LOGINS_DISABLED", severity: "problem" }]);
 });
+
+test.each([[true, false], [false, true]])(
+  "if root's certificate is admitted (%j), `status` says that puts fail: %j",
+  async (admitsRootCertificate, failsPuts) => {
+    await start({ admitsRootCertificate });
+    const { id, conditions } = server.member;
+    const sizes = { commitIndex: 1, appliedIndex: 1, dataSize: 1, quotaSize: 0, tookMs: 1 };
+    const response = { leader: id, version: "3.7.5", ...sizes };
+    const summary = summaryOf({ members: [{ id, name: "a", isLearner: false, problem: "", response, conditions }] });
+    expect(summary).toMatchObject({ failsPuts, state: failsPuts ? "unhealthy" : "degraded" });
+  },
+);
 
 test.each(["127.0.0.1:4000", "[::1]:4000", "@"])("a caller at %s can enable authentication, once", async (peer) => {
   await start();

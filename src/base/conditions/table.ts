@@ -114,7 +114,7 @@ export const MEMBER_ROWS = {
   ],
   LOGINS_DISABLED: [
     "problem",
-    "has {settings}, but authentication is disabled, so every client without root's certificate is only a guest",
+    "has {settings}, but authentication is disabled, so every client without root's certificate is only a guest[; this member accepts no such certificate, and refuses {refused}]",
     "run `user add root`, `user grant-role root root` and `auth enable` {access}; if the cluster is meant to be open, remove those settings",
   ],
   LEARNER: ["fine", "is a learner", "once it has caught up, promote it: `member promote {memberId}`"],

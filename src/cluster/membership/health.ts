@@ -95,7 +95,7 @@ export interface Summary {
   readonly hasConflict: boolean;
   /**
    * Whether puts fail although there is a leader: the quota, a tenant's share of it, a disk or memory is exhausted, the
-   * CORRUPT alarm is raised, or no quorum can write its WAL.
+   * CORRUPT alarm is raised, no quorum can write its WAL, or a member accepts no credential that may write.
    */
   readonly failsPuts: boolean;
   /** Whether a restore of the backup's newest state is refused until an operator chooses a timeline. */
@@ -171,7 +171,8 @@ function conflictIn(conditions: readonly Condition[]): string | undefined {
   return causes.includes(undefined) ? "two clusters, or two copies of a member, are in conflict" : causes[0];
 }
 
-function causeOf({ code }: Condition): string | undefined {
+function causeOf({ code, effect }: Condition): string | undefined {
+  if (code === "LOGINS_DISABLED" && effect === "refusal") return "puts fail because authentication is disabled";
   return (ROWS[code] as Row | undefined)?.[3];
 }
 

@@ -88,6 +88,8 @@ export interface Protection {
   readonly adoption?: { readonly servesEarlierClients: boolean } | undefined;
   /** Callers on this machine may manage users and enable authentication. Default: false. */
   readonly trustsLoopback?: boolean;
+  /** A client can show root's certificate. If not, nothing can write while authentication is disabled. Default: false. */
+  readonly admitsRootCertificate?: boolean;
 }
 
 /** A member's settings and its I/O interfaces, such as the disk and the clock. Durations are in milliseconds. */

@@ -16,11 +16,12 @@ export function guestConditions(auth: AuthStore, membership: Membership, options
   if (auth.isEnabled) return keys;
   if (protection === undefined) return [];
   if (!confinesCallers(options, auth, membership)) return [condition("SECRET_UNENFORCED", {})];
-  const { settings, trustsLoopback } = protection;
+  const { settings, trustsLoopback, admitsRootCertificate } = protection;
   const access = trustsLoopback
     ? "through 127.0.0.1, which --listen-client-urls must include, or with `--user root` if root has a password"
     : "with --secret-file";
-  return [condition("LOGINS_DISABLED", { settings, access }), ...keys];
+  if (admitsRootCertificate) return [condition("LOGINS_DISABLED", { settings, access }), ...keys];
+  return [{ ...condition("LOGINS_DISABLED", { settings, access, refused: "every put" }), effect: "refusal" }, ...keys];
 }
 
 function publicKeys(auth: AuthStore, role: string): Condition[] {

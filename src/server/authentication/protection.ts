@@ -1,11 +1,11 @@
 import type { Config, Environment } from "../../config/mod.ts";
+import { isSecureScheme } from "../../io/net.ts";
 import type { Protection } from "../../member/mod.ts";
 import { requiresAuthentication } from "./root_credential.ts";
 
-export type ProtectionConfig = Pick<
-  Config,
-  "secretFile" | "isAdoptingSecret" | "authUsersFile" | "authGuestRole" | "authOidcIssuer"
->;
+export type ProtectionConfig =
+  & Pick<Config, "secretFile" | "isAdoptingSecret" | "authUsersFile" | "authGuestRole" | "authOidcIssuer">
+  & Partial<Pick<Config, "clientSecurity" | "listenClientUrls" | "authCertUsername">>;
 
 /**
  * Returns the settings that say who may do what, or undefined if there are none. They are enforced even while
@@ -28,5 +28,13 @@ export function protectionOf(config: ProtectionConfig, environment: Environment)
   if (settings.length === 0) return undefined;
   const adoption = hasSecret && settings.length === 1 ? { servesEarlierClients: config.isAdoptingSecret } : undefined;
   // With a secret, root has a certificate. Loopback then needs no trust, which a proxy on this machine would pass on.
-  return { settings, adoption, trustsLoopback: !hasSecret };
+  return { settings, adoption, trustsLoopback: !hasSecret, admitsRootCertificate: admitsRootCertificate(config) };
+}
+
+function admitsRootCertificate(config: ProtectionConfig): boolean {
+  const { secretFile, clientSecurity, listenClientUrls = [], authCertUsername } = config;
+  if (secretFile === "" && !clientSecurity?.requiresCertificate) return false;
+  const allowed = authCertUsername === "cn" ? clientSecurity?.commonNames ?? [] : [];
+  const isAllowed = allowed.length === 0 || allowed.includes("root");
+  return isAllowed && listenClientUrls.some(({ scheme }) => isSecureScheme(scheme));
 }

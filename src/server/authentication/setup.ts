@@ -49,7 +49,7 @@ export interface AuthenticationParts {
   readonly config:
     & ProtectionConfig
     & Pick<Config, "dataDir">
-    & Partial<Pick<Config, "chosenNetworkUrl" | "clientSecurity" | "provider">>;
+    & Partial<Pick<Config, "chosenNetworkUrl" | "provider">>;
 }
 
 export class AuthenticationSetup {

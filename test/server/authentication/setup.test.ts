@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8 } from "../../../src/base/bytes.ts";
-import type { Environment } from "../../../src/config/mod.ts";
+import { type Environment, makeConfig, parseArguments, Settings } from "../../../src/config/mod.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import type { Disk } from "../../../src/io/disk.ts";
@@ -379,7 +379,11 @@ test("a root password that comes after the first key enables nothing, and protec
   const { setup, log, started } = await begin(server, {}, { ETCD_ROOT_PASSWORD: "late" });
   await server.clock.run(started);
   expect(log.with("authentication is disabled")[0].fields.reason).toContain("only on a new cluster");
-  expect(setup.protection).toEqual({ settings: ["ETCD_ROOT_PASSWORD"], trustsLoopback: true });
+  expect(setup.protection).toEqual({
+    settings: ["ETCD_ROOT_PASSWORD"],
+    trustsLoopback: true,
+    admitsRootCertificate: false,
+  });
 });
 
 test.each([
@@ -404,4 +408,20 @@ test.each([
 ])("adopting a secret beside %j and %j gives the exemption %j", (settings, environment, adoption) => {
   const config = { ...NO_SETTINGS, ...SECRET, isAdoptingSecret: true, ...settings };
   expect(protectionOf(config, environment)!.adoption).toEqual(adoption);
+});
+
+const HTTPS = ["--listen-client-urls=https://127.0.0.1:2379", "--advertise-client-urls=https://127.0.0.1:2379"];
+const MUTUAL_TLS = ["--client-cert-auth", "--trusted-ca-file=ca", "--cert-file=crt", "--key-file=key"];
+
+test.each([
+  [[], false],
+  [MUTUAL_TLS, false],
+  [[...HTTPS, ...MUTUAL_TLS], true],
+  [[...HTTPS, ...MUTUAL_TLS, "--client-cert-allowed-cn=ann"], false],
+  [[...HTTPS, ...MUTUAL_TLS, "--client-cert-allowed-cn=ann,root"], true],
+  [["--secret-file=secret"], true],
+])("with %j, a client can show root's certificate: %j", (flags, admitsRootCertificate) => {
+  const settings = new Settings();
+  parseArguments(["--auth-guest-role=public", ...flags], settings);
+  expect(protectionOf(makeConfig(settings), {})).toMatchObject({ admitsRootCertificate });
 });
