@@ -91,6 +91,7 @@ export {
   EMPTY_LEDGER,
   type Item,
   type Ledger,
+  LEDGER_PATH,
   type LedgerStore,
   Provisioner,
   type ProvisioningReport,

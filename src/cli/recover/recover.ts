@@ -16,6 +16,7 @@ import {
 import { FileProgress } from "../file_progress.ts";
 import { bumpAbove, stateWriters } from "../utl/mod.ts";
 import { archiveOf, WITHOUT_ADVICE } from "./archive.ts";
+import { carryRecords } from "./carried_records.ts";
 import { warnOfOmitted } from "./omitted.ts";
 import { reachableOf } from "./others.ts";
 import { exchange, exchangeData, placesOf, settleExchanges, walDirectoryAt } from "./places.ts";
@@ -191,6 +192,7 @@ async function recoverFrom(
     console,
   );
   if (state !== stopped.state) await state.close();
+  await carryRecords(dataDirectory, cluster, places.lostData);
   const run: Run = {
     places,
     memberId: idText(memberId),

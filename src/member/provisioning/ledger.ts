@@ -38,6 +38,9 @@ export interface LedgerStore {
   save(ledger: Ledger): Promise<void>;
 }
 
+/** Where a server stores the ledger in its data directory (frozen). */
+export const LEDGER_PATH = "member/users-applied";
+
 export const EMPTY_LEDGER: Ledger = { applied: new Map(), unsettled: new Map() };
 
 /** Members send these IDs to each other, so their form is frozen. */

@@ -17,6 +17,6 @@
 
 export type { Declarations, DeclaredPermission, DeclaredRole } from "./declarations.ts";
 export type { UndeclaredGrant } from "./grants.ts";
-export { byId, EMPTY_LEDGER, type Item, type Ledger, type LedgerStore } from "./ledger.ts";
+export { byId, EMPTY_LEDGER, type Item, type Ledger, LEDGER_PATH, type LedgerStore } from "./ledger.ts";
 export { Provisioner, type ProvisioningReport } from "./provisioner.ts";
 export { droppedGrants } from "./revocations.ts";

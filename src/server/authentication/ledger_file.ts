@@ -1,6 +1,7 @@
 /**
  * `member/users-applied`: the member's ledger of the users file, as one line of JSON (frozen). etcd ignores the file. A
- * restore and `recover` write a new `member` directory without it, because their data may lack what it lists.
+ * restore writes a new `member` directory without it, because its data may lack what the ledger lists. `recover` keeps
+ * all that the member has applied, so it carries the ledger over.
  *
  * The ledger counts only for the cluster and the path of the users file that it names. Another file, such as the one
  * that rescues a root password, is not the next version of this one.

@@ -9,6 +9,7 @@ import {
   type Declarations,
   droppedGrants,
   EMPTY_LEDGER,
+  LEDGER_PATH,
   type LedgerStore,
   type Member,
   type Protection,
@@ -204,7 +205,7 @@ export class AuthenticationSetup {
   /** A start without a users file removes the ledger, so that a file given later is not taken for the next version. */
   async #openLedger(member: Member): Promise<LedgerStore> {
     const { disk, log, config: { dataDir, authUsersFile } } = this.#parts;
-    const path = `${dataDir}/member/users-applied`;
+    const path = `${dataDir}/${LEDGER_PATH}`;
     if (this.#openLedgerFile !== undefined) {
       return this.#openLedgerFile({
         disk,

@@ -22,6 +22,8 @@ import { DiskError } from "../../../src/io/disk.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { exchangeNames, systemClock, systemDisk } from "../../../src/io/system/mod.ts";
 import { type Entry, EntryType, type HardState } from "../../../src/cluster/raft/mod.ts";
+import { byId, IncarnationFile } from "../../../src/member/mod.ts";
+import { LedgerFile } from "../../../src/server/authentication/ledger_file.ts";
 import { Wal } from "../../../src/storage/wal/mod.ts";
 import { addLearner, addVoter, promote } from "../../harness/membership_entries.ts";
 import { BackupWorld } from "../../backup/support.ts";
@@ -132,6 +134,32 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
   expect([await hashOf(join(directory, kept)), readdirSync(data)]).toEqual([hash, ["member"]]);
   const status = await keelson("snapshot", "status", join(data, "member/snap/db"), "-w", "json");
   expect(JSON.parse(status.out).revision).toBe(raised);
+});
+
+/** Opens the member's record of its users file, as its next start would. */
+async function openLedger(clusterId?: string): Promise<LedgerFile> {
+  clusterId ??= (await IncarnationFile.open(systemDisk, data)).record.history.clusterId;
+  const path = join(data, "member/users-applied");
+  return await LedgerFile.open({ disk: systemDisk, log: silentLogger, path, clusterId, usersFile: "/users.yaml" });
+}
+
+const LEDGER = {
+  applied: byId([{ kind: "user", user: "ann" }]),
+  unsettled: byId([{ kind: "membership", user: "bob", role: "app" }]),
+};
+
+test("the record of the users file is carried over, so that revocations hold", async () => {
+  await makeMember();
+  await (await openLedger()).save(LEDGER);
+  expect((await recover(["--yes"])).code).toBe(0);
+  expect((await openLedger()).ledger).toEqual(LEDGER);
+});
+
+test("another cluster's record of the users file is not adopted", async () => {
+  await makeMember();
+  await (await openLedger("abc")).save(LEDGER);
+  expect((await recover(["--yes"])).code).toBe(0);
+  expect((await openLedger()).hasRecord).toBe(false);
 });
 
 test("a second run says that the first was done, also with an archive that lacks the new cluster", async () => {
