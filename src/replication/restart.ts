@@ -47,6 +47,8 @@
  * 12. `--force-new-cluster` stores its removals and their commit index atomically (`Wal.appendAtomically`). No leader
  *     appended them, so without that index, item 1 would wrongly take them as proof of each other. etcd's can be torn:
  *     finish a forced start that etcd or Keelson 0.10.0 began, with the flag.
+ * 13. A write that shortens the log begins a segment, atomically, so a crash leaves the old tail or the whole write. etcd
+ *     would otherwise take the replaced tail for valid after a snapshot record at the new end, which a stop may write.
  */
 import type { OpenedWal, WalSnapshot } from "../storage/wal/mod.ts";
 

@@ -25,7 +25,7 @@ export async function decodeEntries(name: string, bytes: Uint8Array): Promise<En
     target.set(part);
     return Promise.resolve(part.length);
   };
-  const end = await scanner.scan({ path: name, read }, 0, bytes.length);
+  const end = await scanner.scan({ path: name, read, size: () => Promise.resolve(bytes.length) }, 0, bytes.length);
   if (end !== bytes.length) throw damage(name, end, scanner.found ?? "zeros");
   return entries;
 }

@@ -39,7 +39,12 @@ export class RecordScanner {
    * Visits the records of `file`, `size` bytes long, from `position` on. Returns where the last one ends. It stops
    * early after the block that reaches the offset `until`.
    */
-  async scan(file: Pick<File, "path" | "read">, position: number, size: number, until = Infinity): Promise<number> {
+  async scan(
+    file: Pick<File, "path" | "read" | "size">,
+    position: number,
+    size: number,
+    until = Infinity,
+  ): Promise<number> {
     this.#size = size;
     this.found = undefined;
     const blockSize = Math.min(WAL_READ_BLOCK_SIZE, size);
@@ -61,7 +66,11 @@ export class RecordScanner {
       }
       base += start;
       const read = await file.read(this.bytes.subarray(rest), base + rest);
-      if (read === 0) throw damage(file.path, base + rest, "the file ends while it is read");
+      if (read === 0) {
+        // A member that begins a segment early cuts the unused space off the previous one, also while that is read.
+        if (await file.size() > base + rest) throw damage(file.path, base + rest, "the file ends while it is read");
+        size = this.#size = base + rest;
+      }
       start = 0;
       end = rest + read;
     }

@@ -289,6 +289,10 @@ export class Wal {
     assert(entries.length === 0 || mustSync, "entries are always synced");
     this.#begin();
     try {
+      // On a full disk the entries are appended as usual, which is right for every reader but etcd's.
+      if (shortensLog(this.#lastIndex, entries) && !(await this.#next instanceof DiskError)) {
+        return await this.#beginSegmentWith(hardState ?? this.#hardState, withoutReplaced(entries));
+      }
       const writer = this.#writer;
       let waiting: HardState | undefined;
       let firstIndex = Infinity;
@@ -324,16 +328,7 @@ export class Wal {
   async appendAtomically(hardState: HardState, entries: readonly Entry[]): Promise<void> {
     this.#begin();
     try {
-      await this.#flush();
-      const next = await this.#next;
-      if (next instanceof DiskError) throw next;
-      await this.#tail.file.truncate(this.#offset);
-      await this.#timed(this.#tail.file.syncData());
-      this.#hardState = hardState;
-      await this.#cut(next, entries);
-      this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
-      this.#recordedCommit = hardState.commit;
-      this.#durableCommit = hardState.commit;
+      await this.#beginSegmentWith(hardState, entries);
     } catch (error) {
       throw this.#fail(error);
     } finally {
@@ -495,6 +490,24 @@ export class Wal {
     return undefined;
   }
 
+  /**
+   * Writes `entries` into a new segment that is named after the first of them. etcd's reader ignores the entries up to the
+   * last snapshot record, and so would not see that they replace a longer tail. It does not read the earlier segment if
+   * that record is at or after the new one's name.
+   */
+  async #beginSegmentWith(hardState: HardState, entries: readonly Entry[]): Promise<void> {
+    await this.#flush();
+    const next = await this.#next;
+    if (next instanceof DiskError) throw next;
+    await this.#tail.file.truncate(this.#offset);
+    await this.#timed(this.#tail.file.syncData());
+    this.#hardState = hardState;
+    await this.#cut(next, entries);
+    this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
+    this.#recordedCommit = hardState.commit;
+    this.#durableCommit = hardState.commit;
+  }
+
   /** Makes `next` the current segment, with `entries` in it. The previous segment must be complete and durable. */
   async #cut(next: File, entries: readonly Entry[] = []): Promise<void> {
     const { directory, log } = this.#options;
@@ -507,7 +520,7 @@ export class Wal {
     await this.#timed(next.writeDurable(writer.bytes.subarray(0, writer.length), 0));
 
     const sequence = name.sequence + 1;
-    const firstIndex = this.#lastIndex + 1;
+    const firstIndex = entries[0]?.index ?? this.#lastIndex + 1;
     const path = `${directory}/${segmentName(sequence, firstIndex)}`;
     await this.#disk.rename(next.path, path);
     next.onRenamed?.(path);
@@ -555,6 +568,24 @@ export class Wal {
       this.#options.log.warn("cannot remove a temporary WAL file", { "path": path, "error": String(error) });
     }
   }
+}
+
+/** Whether the log ends at a lower index after `entries` than it did before or among them. */
+function shortensLog(lastIndex: number, entries: readonly Entry[]): boolean {
+  if (entries.length === 0) return false;
+  const endIndex = entries[entries.length - 1].index;
+  for (let i = 0; i < entries.length; i++) if (entries[i].index > endIndex) return true;
+  return lastIndex > endIndex;
+}
+
+/** Leaves out the entries that later ones of the same write replace. */
+function withoutReplaced(entries: readonly Entry[]): Entry[] {
+  const kept: Entry[] = [];
+  for (const entry of entries) {
+    while (kept.length > 0 && kept[kept.length - 1].index >= entry.index) kept.pop();
+    kept.push(entry);
+  }
+  return kept;
 }
 
 function adviceFor(error: DiskError): string {

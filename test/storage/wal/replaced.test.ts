@@ -97,11 +97,11 @@ test("a write that replaces entries of its own commits none of them", async () =
   const wal = await Wal.create(disk, { ...options, metadata: { memberId: 7n, clusterId: 9n } });
   await wal.append({ term: 1, vote: 0n, commit: 0 }, entries(1, 5, 1), true);
   // Two Readys are written together. The second leader replaces the first one's entries, and some earlier ones.
-  await wal.append({ term: 3, vote: 0n, commit: 5 }, [...entries(6, 10, 2), ...entries(4, 6, 3)], true);
+  await wal.append({ term: 3, vote: 0n, commit: 5 }, [...entries(6, 7, 2), ...entries(4, 7, 3)], true);
   const crashed = disk.crash({ seed: 1 });
   const visitor = { metadata() {}, entry() {} };
   const opened = await Wal.open(crashed, { ...options, from: { index: 0, term: 0 } }, visitor);
   expect(opened.hardState).toEqual({ term: 3, vote: 0n, commit: 3 });
-  expect(opened.tail.map(({ index, term }) => [index, term])).toEqual([[4, 3], [5, 3], [6, 3]]);
+  expect(opened.tail.map(({ index, term }) => [index, term])).toEqual([[4, 3], [5, 3], [6, 3], [7, 3]]);
   await opened.wal.close();
 });

@@ -7,6 +7,7 @@ import { forwardedDisk, forwardedFile } from "../../../src/io/disk_forward.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import type { Entry } from "../../../src/cluster/raft/mod.ts";
 import { Wal, WalError, type WalVisitor } from "../../../src/storage/wal/mod.ts";
+import { segmentName } from "../../../src/storage/wal/segment.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { stoppedClock } from "./lifetimes.ts";
 
@@ -279,3 +280,22 @@ test("opening removes the preallocated segments that a crash has left, under eit
   await (await Wal.open(disk, openOptions, collect())).wal.close();
   expect(await disk.list("wal")).toEqual(["0000000000000000-0000000000000000.wal"]);
 });
+
+test.each(["an earlier write", "the same write", "a forced start"])(
+  "a tail of %s that is replaced by a shorter one is in no segment that etcd reads after a snapshot",
+  async (kind) => {
+    const disk = new SimulatedDisk({ seed: 1 });
+    const wal = await Wal.create(disk, { ...options, metadata });
+    const old = [1, 2, 3, 4, 5, 6].map((index) => entry(index, 10));
+    const newer = [3, 4].map((index) => ({ ...entry(index, 10), term: 2 }));
+    const hardState = { ...state(4), term: 2 };
+    await wal.append(state(0), kind === "the same write" ? old.slice(0, 2) : old, true);
+    if (kind === "a forced start") await wal.appendAtomically(hardState, newer);
+    else await wal.append(hardState, kind === "the same write" ? [...old.slice(2), ...newer] : newer, true);
+    await wal.close();
+    expect((await disk.list("wal")).sort()).toEqual([segmentName(0, 0), segmentName(1, 3)]);
+    const visitor = collect();
+    const opened = await Wal.open(disk, openOptions, visitor);
+    expect([visitor.entries.map(({ term }) => term), opened.lastIndex]).toEqual([[1, 1, 2, 2], 4]);
+  },
+);
