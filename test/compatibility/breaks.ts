@@ -49,6 +49,7 @@ export const BREAKS: readonly Break[] = [
   { title: "`status` exits with 1 while the WALs of a quorum are stalled." },
   { title: "`keelson snapshot restore` raises the revision, compacts, and gives the cluster a new ID." },
   { title: "`recover` and `backup restore` raise the revision by the clock." },
+  { title: "A watch from another history is cancelled as compacted." },
   {
     title: "Access settings are enforced while authentication is disabled.",
     removed: ["condition GUESTS_UNRESTRICTED", "condition OIDC_UNENFORCED"],

@@ -40,6 +40,7 @@ import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import type { Renewal } from "../renewed_tokens.ts";
+import { ForeignWatchers } from "./foreign_watchers.ts";
 
 /** How long a stream whose token has ended may take to catch up, before it is ended regardless. */
 const ENDING_MS_MAX = 3000;
@@ -106,6 +107,7 @@ class WatchSession implements WatchOwner {
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
   readonly #tenantWatchers: TenantWatchers;
+  readonly #foreignWatchers: ForeignWatchers;
   readonly #sharedSizeMin: number;
   readonly #meter: LoadMeter;
   readonly #metered: MeteredStream;
@@ -151,6 +153,7 @@ class WatchSession implements WatchOwner {
       reauthenticate: () => call.abort(REAUTHENTICATE),
     });
     this.#tenantWatchers = facade.namespaces.watchersOf(this.#stream, caller);
+    this.#foreignWatchers = new ForeignWatchers(host, call, this.#stream, () => this.drain());
     facade.openCredentials.add(call, caller, this.#credentialUse);
     this.#meter = host.member.loadMeter;
     this.#meter.streams.add(this.#metered = { stream: this.#stream, client: () => clientOf(call, caller) });
@@ -296,6 +299,7 @@ class WatchSession implements WatchOwner {
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);
     const id = this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));
     if (!isOver) this.#tenantWatchers.add(id, tenant);
+    if (id !== undefined) this.#foreignWatchers.check(request.startRevision);
   }
 
   /**

@@ -3,6 +3,7 @@
 import { dirname, join } from "node:path";
 import { EMPTY_BYTES, uint64Bytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { REVISION_MAX } from "../../base/limits.ts";
+import { RECOVERY_REVISION_BUMP } from "../../base/raised_revisions.ts";
 import { AlarmMember } from "../../client/messages/mod.ts";
 import { DiskError, isDiskFull } from "../../io/disk.ts";
 import { silentLogger } from "../../io/log.ts";
@@ -33,7 +34,6 @@ import {
   memberJson,
   Membership,
   type Parent,
-  RECOVERY_REVISION_BUMP,
 } from "../../cluster/membership/mod.ts";
 import { EMPTY_CONF_STATE, EntryType } from "../../cluster/raft/mod.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
@@ -233,7 +233,7 @@ async function checkFixedBump(plan: SettledPlan, buckets: Buckets, log: CommandL
   if (later !== undefined && later.revision >= latest + plan.bump) {
     throw failed(
       `the cluster has reached revision ${later.revision} in ${later.path}, but would continue at ` +
-        `${latest + plan.bump}, so watchers would miss changes\n` +
+        `${latest + plan.bump}, so its revision would go back\n` +
         `Restore every member, also those that are already restored, with the same ${flags}`,
     );
   }

@@ -26,7 +26,7 @@
  * measurements.
  *
  * Read: error, member, member_url, json, version, change, strict_check, membership, refused_members; failover_log
- * (forced_change), floor, incarnation, raised_revisions, standing; links, health, findings.
+ * (forced_change), floor, incarnation, standing; links, health, findings.
  */
 export { type ChangeError, ChangeType, type MembershipChange, readChange } from "./change.ts";
 export { MembershipError } from "./error.ts";
@@ -75,7 +75,6 @@ export {
   type KnownIncarnation,
   type Parent,
 } from "./incarnation.ts";
-export { clockRevision, RECOVERY_REVISION_BUMP } from "./raised_revisions.ts";
 export * from "./member.ts";
 export { isIpAddress, type MemberUrl, parseUrls } from "./member_url.ts";
 export { hasCleartextClients, Membership, type MembershipRecords } from "./membership.ts";

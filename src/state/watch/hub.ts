@@ -226,6 +226,25 @@ export class WatchHub {
     watcher.client.remove(watcher);
   }
 
+  /** Cancels as compacted, in steps, the client's watchers of a future revision that `isForeign` selects. */
+  cancelForeign(client: Client, isForeign: (startRevision: number) => boolean): void {
+    this.#run(this.#cancelForeign(client, isForeign));
+  }
+
+  *#cancelForeign(client: Client, isForeign: (startRevision: number) => boolean): Generator<undefined, void> {
+    let count = 0;
+    for (const [watcher, startRevision] of client.waiting) {
+      if (!this.#clients.has(client)) return;
+      if (watcher.state !== WatcherState.COMPACTED && isForeign(startRevision)) {
+        this.#retire(watcher);
+        watcher.state = WatcherState.COMPACTED;
+        // Clients recognize a compaction by a revision above 0.
+        client.outbox.control(watcher.id, 0, { canceled: true, compactRevision: Math.max(1, this.compactRevision) });
+      }
+      if (++count % WATCH_CHORE_WATCHERS === 0) yield;
+    }
+  }
+
   /**
    * Ends a watcher whose queued response lost its rows to a compaction. Returns the cancel message, or undefined if the
    * watcher has already ended.

@@ -64,6 +64,10 @@ export class WatchStream {
     return this.#client.watchersCost;
   }
 
+  get revision(): number {
+    return this.#hub.revision;
+  }
+
   get compactRevision(): number {
     return this.#hub.compactRevision;
   }
@@ -175,6 +179,11 @@ export class WatchStream {
     if (watcher === undefined || this.#isClosed) return;
     this.#hub.dropWatcher(watcher);
     this.#client.outbox.control(id, this.#hub.revision, { canceled: true });
+  }
+
+  /** See `WatchHub.cancelForeign`. */
+  cancelForeign(isForeign: (startRevision: number) => boolean): void {
+    this.#hub.cancelForeign(this.#client, isForeign);
   }
 
   /**

@@ -214,6 +214,11 @@ export class Client {
     this.#waiting.set(watcher, startRevision);
   }
 
+  /** The watchers that began in the future, each with its start revision. Some may have reached it since. */
+  get waiting(): Iterable<readonly [Watcher, number]> {
+    return this.#waiting ?? [];
+  }
+
   remove(watcher: Watcher): void {
     this.watchers.delete(watcher.id);
     this.watchersCost -= watcher.cost;

@@ -6,7 +6,8 @@
  * A member ignores the progress requests of a stream while one of its watchers is unsynced, compacted or not yet
  * started. So a new shared feed starts at the member's current revision:
  *
- * - A watcher of a future revision skips the events before it.
+ * - A watcher of a future revision skips the events before it. If that revision may be of another history, the member
+ *   must judge it, so the watcher gets a catch-up feed on a stream of such feeds.
  * - A watcher of a past revision gives that feed up for a catch-up feed on another stream. Once that is synced, it
  *   joins a shared feed of its range, which is created if there is none. The member may refuse that for good, for
  *   example because the token has expired since. The watcher then stays on its catch-up feed, and that stream's
@@ -19,6 +20,7 @@
 import { latin1 } from "../../../base/bytes.ts";
 import { cancellationOf, type EtcdError } from "../../../client/mod.ts";
 import { WatchCreateRequest } from "../../../client/messages/mod.ts";
+import { isOfAnotherHistory } from "../../../base/raised_revisions.ts";
 import { FeedStream, type FeedStreamOptions, type StreamFeed } from "./feed_stream.ts";
 import { SharedResponse, type WatchMessage } from "./watch_message.ts";
 
@@ -89,13 +91,17 @@ interface Feed extends StreamFeed {
   isMidResponse: boolean;
   /** How often the member has refused to create this catch-up feed. */
   refusalCount: number;
+  /** This catch-up feed may be of another history. It joins no shared feed until the member has reached its start. */
+  isForeign: boolean;
 }
+
+type CatchUpStart = Pick<Feed, "next" | "refusalCount" | "isForeign">;
 
 export class WatchGroup {
   readonly #options: FeedStreamOptions;
   readonly #shared: FeedStream<Feed>;
-  /** The newest stream of catch-up feeds. */
-  #catchUpStream: FeedStream<Feed> | undefined;
+  /** The newest stream of catch-up feeds, by `isForeign`. Foreign feeds would hold up the progress of the others. */
+  readonly #catchUpStreams = new Map<boolean, FeedStream<Feed>>();
   readonly #feedOf = new Map<ProxyWatcher, Feed>();
   /** The shared feed that other feeds join, by range ID. */
   readonly #heads = new Map<string, Feed>();
@@ -209,7 +215,14 @@ export class WatchGroup {
   // --- Feeds and their watchers.
 
   #newFeed(stream: FeedStream<Feed>, range: WatchedRange): Feed {
-    const state = { target: undefined, next: 0, isCreated: false, isMidResponse: false, refusalCount: 0 };
+    const state = {
+      target: undefined,
+      next: 0,
+      isCreated: false,
+      isMidResponse: false,
+      refusalCount: 0,
+      isForeign: false,
+    };
     return { id: this.#nextId++, stream, range, watchers: new Set(), catchUps: new Set(), ...state };
   }
 
@@ -267,12 +280,12 @@ export class WatchGroup {
   // --- Catching up.
 
   /** Moves watchers of `from` to a new catch-up feed, on which they all continue at the revision `next`. */
-  #catchUp(from: Feed, watchers: readonly ProxyWatcher[], next: number, refusalCount: number): void {
+  #catchUp(from: Feed, watchers: readonly ProxyWatcher[], { next, refusalCount, isForeign }: CatchUpStart): void {
     // Use the shared stream's member. Another member could lag behind the shared feed as long as the range is written.
     const { member } = this.#shared;
     for (const watcher of watchers) this.#forget(watcher);
     this.#dropIfUnused(from);
-    const feed = { ...this.#newFeed(this.#openCatchUpStream(), from.range), next, refusalCount };
+    const feed = { ...this.#newFeed(this.#openCatchUpStream(isForeign), from.range), next, refusalCount, isForeign };
     for (const watcher of watchers) this.#move(watcher, feed);
     feed.stream.add(feed, member);
     feed.stream.member?.askVersion();
@@ -288,7 +301,7 @@ export class WatchGroup {
     this.#options.upstream.clock.after(CATCH_UP_RETRY_MS, () => {
       // The feed's watchers may have left meanwhile, or a new connection may have created the feed.
       if (feed.watchers.size === 0 || feed.isCreated) return;
-      this.#catchUp(feed, [...feed.watchers], feed.next, feed.refusalCount + 1);
+      this.#catchUp(feed, [...feed.watchers], { ...feed, refusalCount: feed.refusalCount + 1 });
     });
     return true;
   }
@@ -315,13 +328,15 @@ export class WatchGroup {
    * existed. Trusting that response would skip all the feed's old events. So a stream takes new feeds only until its
    * first progress request. That request is delayed, so that a burst of watchers needs few streams.
    */
-  #openCatchUpStream(): FeedStream<Feed> {
-    const newest = this.#catchUpStream;
+  #openCatchUpStream(isForeign: boolean): FeedStream<Feed> {
+    const newest = this.#catchUpStreams.get(isForeign);
     if (newest !== undefined && newest.feeds.size > 0 && !newest.hasRequestedProgress) return newest;
     const stream: FeedStream<Feed> = new FeedStream<Feed>(this.#options, {
       request: ({ range, next }) => ({ ...range.request, start_revision: BigInt(next) }),
       created: (feed, { revision }) => {
         for (const watcher of feed.watchers) watcher.marked(stream.marks);
+        feed.isForeign = this.#isForeign(feed.next, revision);
+        if (feed.isForeign) return;
         // A resumed feed may start after the member's revision. It has missed no events, but would get no progress
         // response, so it is marked as synced here.
         if (feed.next <= revision || feed.target || feed.watchers.size === 0) return;
@@ -344,7 +359,12 @@ export class WatchGroup {
       leavesNoLeaderToOther: () => this.#shared.feeds.size > 0,
     });
     stream.seekProgressLater();
-    return this.#catchUpStream = stream;
+    this.#catchUpStreams.set(isForeign, stream);
+    return stream;
+  }
+
+  #isForeign(next: number, revision: number): boolean {
+    return isOfAnotherHistory(next, revision, this.#options.upstream.clock.wallMs());
   }
 
   // --- What the cluster sends.
@@ -360,8 +380,10 @@ export class WatchGroup {
     feed.next = start;
     for (const watcher of feed.watchers) watcher.marked(feed.stream.marks);
     for (const watcher of feed.watchers) watcher.created(message);
-    const behind = feed.watchers.values().filter(({ next }) => next < start);
-    for (const [next, watchers] of Map.groupBy(behind, ({ next }) => next)) this.#catchUp(feed, watchers, next, 0);
+    const apart = feed.watchers.values().filter(({ next }) => next < start || this.#isForeign(next, message.revision));
+    for (const [next, watchers] of Map.groupBy(apart, ({ next }) => next)) {
+      this.#catchUp(feed, watchers, { next, refusalCount: 0, isForeign: this.#isForeign(next, message.revision) });
+    }
     const catchUps = [...feed.catchUps];
     for (const each of [feed, ...catchUps]) this.#join(each);
     this.#createTargets();
@@ -374,7 +396,8 @@ export class WatchGroup {
     if (this.#retriesLater(feed, message)) return;
     // The feed's next revision may be compacted while a watcher's later start revision is not. Such a watcher is added
     // again instead of ended.
-    const isAhead = ({ next }: ProxyWatcher) => message.compactRevision > 0 && next >= message.compactRevision;
+    const isAhead = ({ next }: ProxyWatcher) =>
+      !feed.isForeign && message.compactRevision > 0 && next >= message.compactRevision;
     const { ended = [], ahead = [] } = Object.groupBy(
       this.#dissolve(feed),
       (each) => isAhead(each) ? "ahead" : "ended",
@@ -409,7 +432,10 @@ export class WatchGroup {
    */
   #advance(stream: FeedStream<Feed>, { revision }: WatchMessage): void {
     const feeds = [...stream.feeds.values()].filter(({ isCreated }) => isCreated);
-    for (const feed of feeds) feed.next = Math.max(feed.next, revision + 1);
+    for (const feed of feeds) {
+      feed.next = Math.max(feed.next, revision + 1);
+      feed.isForeign &&= this.#isForeign(feed.next, revision);
+    }
     for (const feed of feeds) this.#join(feed);
   }
 
@@ -420,7 +446,7 @@ export class WatchGroup {
   /** Merges `feed` into the shared feed of the same range, unless the shared feed is ahead of it. */
   #join(feed: Feed): void {
     // The feed may just have been dropped, because its watchers have left.
-    if (!feed.stream.feeds.has(feed.id)) return;
+    if (!feed.stream.feeds.has(feed.id) || feed.isForeign) return;
     const head = feed.target ?? this.#heads.get(feed.range.id);
     if (head === undefined && feed.stream === this.#shared) this.#heads.set(feed.range.id, feed);
     if (

@@ -225,6 +225,21 @@ test("a watcher of a future revision starts at the present on the member, and sk
   expect([member.startRevisions, member.streams.length, future.seen]).toEqual([[0n], 1, ["created", "13"]]);
 });
 
+test("the member judges a watcher that may be from another history, on a stream that holds up no other", () => {
+  const { member, clock, group } = start();
+  clock.wallOffsetMs = Date.UTC(2027, 0, 1) - clock.wallMs();
+  const [present, foreign, past] = [0, 6e12, 3].map((next) => new RecordingWatcher(next));
+  for (const watcher of [present, foreign, past]) group.add(watcher);
+  for (const id of member.openIds) member.create(id, 10);
+  const [, judged, catchUp] = member.streams;
+  expect([judged.startRevisions, catchUp.startRevisions]).toEqual([[6_000_000_000_000n], [3n]]);
+  const [id] = judged.openIds;
+  judged.create(id, 10);
+  judged.say({ watch_id: id, canceled: true, compact_revision: 5n }, 0);
+  member.put(1n, [11]);
+  expect([foreign.seen, present.seen]).toEqual([["created", "ended: "], ["created", "11"]]);
+});
+
 test("a watcher that is catching up continues while the shared stream ends or refuses its range", () => {
   const { member, group, present, past, catchUp } = startWithCatchUp();
   member.say({ watch_id: 1n, canceled: true, compact_revision: 16n }, 20);

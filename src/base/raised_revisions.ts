@@ -13,3 +13,14 @@ const REVISIONS_PER_MS = 100;
 export function clockRevision(nowMs: number): number {
   return Math.floor(nowMs - CLOCK_START_MS) * REVISIONS_PER_MS;
 }
+
+/** Restores in quick succession, and a clock that is fast, can put a cluster this far ahead of the clock's revision. */
+const LEAD_MS_MAX = 30 * 24 * 3_600_000;
+
+/**
+ * Whether only the raise of another restore explains that a client has seen the revision `seen`, while the cluster is at
+ * `current`. A near revision may be awaited on purpose, and so may one that no raise can have reached by now.
+ */
+export function isOfAnotherHistory(seen: number, current: number, nowMs: number): boolean {
+  return seen - current > RECOVERY_REVISION_BUMP / 2 && seen <= clockRevision(nowMs + LEAD_MS_MAX);
+}
