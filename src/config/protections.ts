@@ -1,14 +1,25 @@
 /** Keeps a slip, or an address that the operator has not chosen, from leaving a member open. */
 
 import { isLoopbackHost } from "../base/addresses.ts";
-import { PROTECTION_FLAGS, type Settings } from "./flags/mod.ts";
+import { LOSABLE_FLAGS, PROTECTION_FLAGS, type Settings } from "./flags/mod.ts";
 import { urlsOf } from "./secret_settings.ts";
 
 /** Returns the error text if a protection was named, but is empty or overridden. */
 export function protectionProblem(settings: Settings): string | undefined {
-  // A template may leave the key empty together with the backup's URL.
-  const needed = PROTECTION_FLAGS.filter((name) => name !== "backup-key-file" || settings.string("backup-to") !== "");
-  return needed.map((name) => settings.verdicts.dropped(name)).find(Boolean);
+  return neededOf(PROTECTION_FLAGS, settings).map((name) => settings.verdicts.dropped(name)).find(Boolean);
+}
+
+/** Returns the protections that were named, but are misspelled, misplaced or ineffective, each with its error text. */
+export function lostProtections(settings: Settings): { readonly flag: string; readonly problem: string }[] {
+  return neededOf(LOSABLE_FLAGS, settings).flatMap((flag) => {
+    const problem = settings.verdicts.lost(flag);
+    return problem === undefined ? [] : { flag, problem };
+  });
+}
+
+/** A template may leave the key empty together with the backup's URL. */
+function neededOf(flagNames: readonly string[], settings: Settings): string[] {
+  return flagNames.filter((name) => name !== "backup-key-file" || settings.string("backup-to") !== "");
 }
 
 /** Returns the client URL on a network address, if Keelson or the image's default arguments have chosen one. */

@@ -48,6 +48,7 @@ export {
   type AskingParts,
   beginNewCluster,
   encodeAddMember,
+  type Exposure,
   FailoverFile,
   IncarnationFile,
   joinExistingCluster,
@@ -55,6 +56,8 @@ export {
   type JoiningParts,
   PeerUrlComparison,
   type PeerUrlParts,
+  readExposure,
+  writeExposure,
 } from "./startup/mod.ts";
 export {
   type DowngradeError,

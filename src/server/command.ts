@@ -5,7 +5,7 @@ import { reading } from "../base/errors/reading.ts";
 import { formatDuration } from "../base/text/duration.ts";
 import { fileText } from "../base/text/file_text.ts";
 import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
-import { endOnFault, openJournal } from "../io/system/mod.ts";
+import { endOnFault, openJournal, systemDisk } from "../io/system/mod.ts";
 import {
   checkBackupFiles,
   ConfigError,
@@ -31,6 +31,7 @@ import { faultText, isTerminal, print, stackOf } from "../terminal/mod.ts";
 import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.ts";
 import { awaitPlacement, findPlace } from "./autopilot/mod.ts";
 import { defaultToDataVolume, markImageDefaults, withoutOverriddenDefaults } from "./container.ts";
+import { refuseLostProtections } from "./exposure.ts";
 import { serve } from "./serve.ts";
 import { versionText } from "./version.ts";
 
@@ -79,6 +80,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       await awaitPlacement(read, warn);
     }
     start = await configure(read, environment);
+    await refuseLostProtections(systemDisk, start.config);
     if (start.config.backup !== undefined) await checkBackupFiles(start.config.backup, start.config.backupKeyFile);
     if (isConfigCommand) {
       const log = openEarlyLog("warn", start.settings);

@@ -37,6 +37,7 @@ import { BackupLookout, type BackupSupervisor, startBackup } from "./backup/mod.
 import { type BackupSettings, chooseValueCacheSize, type Config, type LiveConfig } from "../config/mod.ts";
 import { consoleFiles, consoleSetting } from "./console_page.ts";
 import { ClientPort } from "./client_port.ts";
+import { admitExposure } from "./exposure.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
 import { startClusterCheck, startPromotion } from "./join/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
@@ -339,6 +340,7 @@ async function startMember(start: MemberStart): Promise<Member> {
       return origin;
     },
     admit: piloted?.admit,
+    beforeExposure: () => admitExposure({ disk: systemDisk, log, config }),
     forcesNewCluster: config.forceNewCluster,
     preVote: config.preVote,
     advancesInitialElection: config.initialElectionTickAdvance,

@@ -56,6 +56,7 @@ export const BREAKS: readonly Break[] = [
   },
   { title: "Front threads are the default.", removed: ["condition FRONT_THREADS_UNUSED"] },
   { title: "An empty or overridden protection is an error." },
+  { title: "A misplaced protection is an error." },
   { title: "Founding a cluster on a network address that Keelson chose takes a credential." },
   { title: "What leaves the users file is revoked." },
   { title: "The users file refuses an empty prefix." },

@@ -22,6 +22,7 @@ import {
   IncarnationFile,
   type InitialMember,
   MetaKey,
+  writeExposure,
 } from "../../member/mod.ts";
 import {
   type Ancestor,
@@ -184,6 +185,7 @@ export async function writeMember(
     await buckets.write(join(snapDirectory, "db"), interruption.progress);
     const file = await IncarnationFile.open(systemDisk, data.path, idText(plan.clusterId));
     await file.update(({ history }) => ({ history: { ...history, ancestors } }));
+    await writeExposure(systemDisk, data.path, { lostProtections: [] });
     interruption.check();
     const walName = await walNameOf(plan);
     if (walName === undefined) {

@@ -4,7 +4,7 @@ import { invisibleCharacterIn } from "../../base/text/pasted.ts";
 import { beginsNear } from "../../base/text/typo.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
 import type { Flag } from "./flag.ts";
-import { doubtNearMiss, nearMissOf, refuseNearMiss } from "./near_miss.ts";
+import { doubtNearMiss, mistakenNames, nearMissOf, refuseNearMiss } from "./near_miss.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
@@ -62,6 +62,14 @@ export function variableName(flagName: string): string {
 /** All variables of a flag, in the order of precedence. */
 export function variableNames(flagName: string): string[] {
   return [variableName(flagName), ...RELEASED_UNDER_ETCD.has(flagName) ? [PREFIX + suffixOf(flagName)] : []];
+}
+
+/** The variables of a flag, and the names under which they are commonly mistaken. */
+function mistakenVariables(flagName: string): string[] {
+  const suffix = suffixOf(flagName);
+  return variableNames(flagName).flatMap((variable) =>
+    mistakenNames(flagName).map((name) => variable.slice(0, -suffix.length) + suffixOf(name))
+  );
 }
 
 function allVariables(): { flag: Flag; variable: string }[] {
@@ -177,7 +185,7 @@ function* unknownVariables(environment: Environment): Generator<UnknownVariable>
 
 /** Returns a variable that a member would refuse as a misspelling of this security flag's variable. */
 export function misspelledVariable(flagName: string, environment: Environment): string | undefined {
-  const meant = [variableName(flagName)];
+  const meant = mistakenVariables(flagName);
   return unknownVariables(environment).find(({ spellings }) => nearMissOf(spellings, meant) !== undefined)?.name;
 }
 
@@ -191,7 +199,7 @@ function checkUnknown(environment: Environment, settings: Settings, isRead: bool
   for (const { name, spellings, invisible } of unknownVariables(environment)) {
     refuseNearMiss(name, spellings, unprotected, invisible);
     if (isRead) settings.verdicts.logPasted(invisible);
-    doubtNearMiss(settings, name, name, variableName);
+    doubtNearMiss(settings, name, [name], mistakenVariables);
     if (!(isRead && name.startsWith(PREFIX)) && !name.startsWith(OWN_PREFIX)) continue;
     // Kubernetes' variables for a Service "etcd*" are logged, as etcd does, but they are no misspelled settings.
     const similar = OF_THE_PLATFORM.test(name.replace(PREFIX, OWN_PREFIX)) ? [] : known.map((one) => one.toLowerCase());

@@ -63,7 +63,10 @@ function checkUnknown({ prefix, written, value }: UnknownKey, settings: Settings
     return flagNames.length > 0 && !flagNames.some((flag) => settings.isSet(flag));
   });
   refuseNearMiss(prefix + written, [key], missing);
-  for (const path of keyPaths(value, [key])) doubtNearMiss(settings, prefix + path.join("."), path.at(-1)!);
+  for (const path of keyPaths(value, [key])) {
+    // A flag's name may also be split into a group and a key, as in "backup: {key-file: ...}".
+    doubtNearMiss(settings, prefix + path.join("."), path.map((_, at) => path.slice(at).join("-")));
+  }
   const near = namesNear(written, group ? Object.keys(group) : topLevelKeys());
   return prefix + (near.length === 0 ? written : `${written} (${near.join(" or ")}?)`);
 }

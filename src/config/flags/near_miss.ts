@@ -3,7 +3,7 @@
 import { withCause } from "../../base/text/pasted.ts";
 import { isNearMiss } from "../../base/text/typo.ts";
 import type { Settings } from "./settings.ts";
-import { SENSITIVE_FLAGS } from "./verdicts.ts";
+import { PROTECTION_FLAGS, SENSITIVE_FLAGS } from "./verdicts.ts";
 
 /** Returns the first of `names` that one of the `spellings` of an unknown name resembles. */
 export function nearMissOf(spellings: string[], names: string[]): string | undefined {
@@ -21,13 +21,18 @@ export function refuseNearMiss(written: string, spellings: string[], missing: st
   throw new Error(withCause(text, cause));
 }
 
-/** Doubts an unknown `name` that resembles an unset flag for access or the backup, as `nameOf` spells that flag. */
-export function doubtNearMiss(
-  settings: Settings,
-  written: string,
-  name: string,
-  nameOf = (flag: string) => flag,
-): void {
-  const meant = SENSITIVE_FLAGS.find((flag) => !settings.isSet(flag) && isNearMiss(name, nameOf(flag)));
+/** Returns the names under which a flag is commonly mistaken. A protection's file is often named without "-file". */
+export function mistakenNames(flagName: string): string[] {
+  const stem = PROTECTION_FLAGS.includes(flagName) ? /^(.+)-file$/.exec(flagName)?.[1] : undefined;
+  return stem === undefined ? [flagName] : [flagName, stem, `${stem}-path`];
+}
+
+/**
+ * Doubts an unknown setting if one of its `spellings` resembles an unset flag for access or the backup. The first such
+ * spelling decides. `namesOf` returns the names that count as a flag.
+ */
+export function doubtNearMiss(settings: Settings, written: string, spellings: string[], namesOf = mistakenNames): void {
+  const unset = SENSITIVE_FLAGS.filter((flag) => !settings.isSet(flag));
+  const [meant] = spellings.flatMap((spelling) => unset.filter((flag) => nearMissOf([spelling], namesOf(flag))));
   if (meant !== undefined) settings.verdicts.doubt(meant, written, "unrecognized");
 }

@@ -7,6 +7,7 @@
 
 import type { LogFields } from "../../io/log.ts";
 import { flagNamesInside, type Slip, slipIn, slipInList, SLIPS } from "../../terminal/command_line/mod.ts";
+import { fileKey } from "./file_keys.ts";
 import type { Flag } from "./flag.ts";
 import { findFlag, FLAGS } from "./table.ts";
 
@@ -39,6 +40,14 @@ export const PROTECTION_FLAGS: readonly string[] = [
   "audit-log",
   "audit-strict",
   "backup-key-file",
+];
+
+/** A misplaced one of etcd's flags for mTLS leaves the member as open as one of `PROTECTION_FLAGS` does. */
+export const LOSABLE_FLAGS: readonly string[] = [
+  ...PROTECTION_FLAGS,
+  ...["client-cert-auth", "trusted-ca-file"].flatMap((name) => [name, `peer-${name}`]),
+  "client-crl-file",
+  "peer-crl-file",
 ];
 
 /** With these slips a flag has no value at all. */
@@ -90,6 +99,18 @@ export class Verdicts {
     return `${doubt.setting} ${
       SLIPS[doubt.slip]
     }, so the member would run without --${flagName}: ${remedy}, or remove it`;
+  }
+
+  /** Returns the error text if a setting that was meant as this flag has no effect. */
+  lost(flagName: string): string | undefined {
+    const doubt = this.#byFlag.get(flagName);
+    if (doubt?.slip === "ineffective") return `${doubt.setting} ${SLIPS.ineffective}, or remove it`;
+    if (doubt?.slip !== "unrecognized") return undefined;
+    const key = fileKey(flagName)!.join(".");
+    return `${doubt.setting} ${SLIPS.unrecognized}, so the member would run without that protection: ` +
+      `set --${flagName} (in a configuration file, ${
+        key.includes(".") ? key : `${key} at the top level`
+      }), or remove it`;
   }
 
   doubts(): Doubt[] {

@@ -123,6 +123,8 @@ export interface MemberOptions extends AccessOptions {
    * Awaited once the data is open, before any peer is contacted and any election is held. A rejection ends the start.
    */
   readonly admit?: (data: OpenedData) => Promise<void>;
+  /** Awaited after `admit`, and under the same conditions. */
+  readonly beforeExposure?: () => Promise<void>;
   /** Whether this member gives up uncommitted entries and all other members, and continues alone. */
   readonly forcesNewCluster?: boolean;
   /** Enables Raft's PreVote phase. Default: true, as in etcd. */

@@ -43,7 +43,7 @@ export { assembleIntegrity, type IntegritySubsystem } from "./assemble.ts";
 export { CorruptionError } from "./corruption.ts";
 export { asOriginReport } from "./first_contact.ts";
 export type { ForkGuard } from "./fork_guard.ts";
-export { readJsonFile, RecordFile } from "./json_file.ts";
+export { readJsonFile, RecordFile, writeJsonFile } from "./json_file.ts";
 export { hashStore, type KvHashError, type KvHashSettle } from "./kv_hash.ts";
 export type { KvHash, OriginReport, PeerHashError, RepairResponse } from "./parts.ts";
 export { asPosition, positioned, type StatePosition } from "./position.ts";

@@ -115,6 +115,7 @@ export async function bootstrap(options: MemberOptions, target: BootstrapTarget)
     if (!started.isRestart) failover.follow(started.raft.log, started);
     const data = await openData(options, { ...started, ...target, failover, hadWal, dataDirectory: directory.path });
     await options.admit?.(data);
+    await options.beforeExposure?.();
     return { ...started, data };
   } catch (error) {
     // The first error is the reason of the failure. A second one while closing would only hide it.
