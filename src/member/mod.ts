@@ -42,6 +42,7 @@ export {
   type Protection,
   READ_ONLY_TXN,
   type Settle,
+  type StoredAccess,
 } from "./common/mod.ts";
 export {
   askForVersion,

@@ -3,10 +3,11 @@
  * before, because an upgrade must not stop it.
  */
 
+import { isLoopbackEndpoint } from "../base/addresses.ts";
 import { type Config, ConfigError } from "../config/mod.ts";
 import { type Disk, DiskError } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
-import { type Exposure, readExposure, writeExposure } from "../member/mod.ts";
+import { type Exposure, readExposure, type StoredAccess, writeExposure } from "../member/mod.ts";
 import { Wal } from "../storage/wal/mod.ts";
 
 /** Throws a ConfigError if a slip leaves a protection without effect, unless the member already runs that way. */
@@ -23,12 +24,25 @@ export interface ExposureParts {
   readonly disk: Disk;
   readonly log: Logger;
   readonly config: Config;
+  /** Throws if data without authentication must not be served on the client URLs. */
+  readonly checkOpenData: () => void;
 }
 
-/** Records how this start exposes the data. */
-export async function admitExposure({ disk, log, config }: ExposureParts): Promise<void> {
+const isOnNetwork = (url: string): boolean => !isLoopbackEndpoint(url);
+
+/** Throws if this start would be the first to open the data to the network. Otherwise records how it exposes the data. */
+export async function admitExposure(parts: ExposureParts, data: StoredAccess): Promise<void> {
+  const { disk, log, config, checkOpenData } = parts;
   const recorded = await readExposure(disk, config.dataDir);
-  const exposure: Exposure = { lostProtections: config.lostProtections.map(({ flag }) => flag) };
+  const hasServedNetwork = recorded?.hasServedNetwork || data.clientUrls.some(isOnNetwork);
+  // The image listens on the network but advertises localhost, so only a record tells its data from a local member's.
+  const seemsUpgraded = recorded === undefined &&
+    config.advertiseClientUrls.some(({ text }) => data.clientUrls.includes(text));
+  if (data.isResumed && !data.isAuthEnabled && !hasServedNetwork && !seemsUpgraded) checkOpenData();
+  const exposure: Exposure = {
+    lostProtections: config.lostProtections.map(({ flag }) => flag),
+    hasServedNetwork: hasServedNetwork || config.listenClientUrls.some(({ text }) => isOnNetwork(text)),
+  };
   if (JSON.stringify(exposure) === JSON.stringify(recorded)) return;
   try {
     await writeExposure(disk, config.dataDir, exposure);

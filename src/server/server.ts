@@ -202,6 +202,7 @@ export async function startServer(
       log,
       transport: peers.transport,
       onFatal: onFailure,
+      checkOpenData: () => authentication.checkOpenData(),
       checkFounding: () => authentication.checkFounding(),
     });
     fronts.supervisor.onCheck = (is) => member!.impairments.set("FRONT_THREAD_STALLED", is);
@@ -302,6 +303,8 @@ interface MemberStart {
   readonly onWait: (reasons: readonly Condition[]) => void;
   /** Throws if this member must not found a cluster. */
   readonly checkFounding: () => void;
+  /** Throws if data without authentication must not be served on the client URLs. */
+  readonly checkOpenData: () => void;
 }
 
 /** Whether the member consults its backup before it founds a cluster, and has never used its data directory. */
@@ -340,7 +343,10 @@ async function startMember(start: MemberStart): Promise<Member> {
       return origin;
     },
     admit: piloted?.admit,
-    beforeExposure: () => admitExposure({ disk: systemDisk, log, config }),
+    beforeExposure: (data) => {
+      const checkOpenData = () => piloted?.isChecked || start.checkOpenData();
+      return admitExposure({ disk: systemDisk, log, config, checkOpenData }, data);
+    },
     forcesNewCluster: config.forceNewCluster,
     preVote: config.preVote,
     advancesInitialElection: config.initialElectionTickAdvance,

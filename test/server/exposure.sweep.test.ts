@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../harness/free_ports.ts";
-import { execute } from "../processes/execute.ts";
+import { execute, executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
 import { builtExecutable } from "../runner/mod.ts";
 
@@ -78,4 +78,73 @@ test("a member refuses a new mistake, but keeps starting with one from before it
   await serves(withFile(MISPLACED));
   await serves(withFile(MISPLACED));
   expect(await errorOf(withFile(`${MISPLACED}\nauth: {users-file: users.yaml}`))).toContain("set --auth-users-file");
+}, 120_000);
+
+const OPEN = /no authentication.*whole network full access.*ALLOW_NONE_AUTHENTICATION=yes/;
+
+function argsFor(listenUrl: string, advertisedUrl = clientUrl): string[] {
+  const urls = [`--listen-client-urls=${listenUrl}`, `--advertise-client-urls=${advertisedUrl}`];
+  const peer = [`--initial-advertise-peer-urls=${peerUrl}`, `--initial-cluster=default=${peerUrl}`];
+  return ["--data-dir=data", `--listen-peer-urls=${peerUrl}`, ...urls, ...peer];
+}
+
+const onLocalhost = () => [KEELSON, ...argsFor(clientUrl)];
+
+/** Starts on a network address that counts as Keelson's choice, because it is among the image's default arguments. */
+function onNetwork(advertisedUrl?: string): string[] {
+  const args = argsFor(clientUrl.replace("127.0.0.1", "0.0.0.0"), advertisedUrl);
+  return [`KEELSON_IMAGE_ARGS=${args.join(" ")}`, KEELSON, ...args];
+}
+
+const keelson = (...args: string[]) => executeOrThrow(KEELSON, args, { directory });
+const call = (...args: string[]) => keelson(...args, `--endpoints=${clientUrl}`);
+
+test("a localhost directory comes to the network only on request, and then starts without it", async () => {
+  await serves(onLocalhost(), () => call("put", "a", "b"));
+  expect(await errorOf(onNetwork())).toMatch(OPEN);
+  await serves(["ALLOW_NONE_AUTHENTICATION=yes", ...onNetwork()]);
+  await serves(onLocalhost());
+  await serves(onNetwork());
+}, 120_000);
+
+test("a restored snapshot of a localhost member is refused too, until it has a credential", async () => {
+  await serves(onLocalhost(), () => call("snapshot", "save", "saved.db"));
+  rmSync(join(directory, "data"), { recursive: true });
+  await keelson("snapshot", "restore", "saved.db", "--data-dir=data");
+  expect(await errorOf(onNetwork())).toMatch(OPEN);
+  dropRecord();
+  expect(await errorOf(onNetwork())).toMatch(OPEN);
+  await serves(["ETCD_ROOT_PASSWORD=secret", ...onNetwork()]);
+}, 120_000);
+
+test("data with authentication needs no credential", async () => {
+  await serves(["ETCD_ROOT_PASSWORD=secret", ...onLocalhost()]);
+  await serves(onNetwork());
+}, 120_000);
+
+test("without a record, the published URLs tell an upgrade from a move", async () => {
+  await serves(onLocalhost());
+  dropRecord();
+  expect(await errorOf(onNetwork("http://db1:2379"))).toMatch(OPEN);
+  await serves(onNetwork());
+  await serves(onNetwork("http://db1:2379"));
+  dropRecord();
+  await serves(onNetwork("http://db2:2379"));
+}, 120_000);
+
+test("a cluster that is restored in its old place on the network starts as before", async () => {
+  const placeOf = (host: string) => [
+    `--initial-advertise-peer-urls=http://${host}:2380`,
+    `--initial-cluster=default=http://${host}:2380`,
+  ];
+  const command = [KEELSON, ...argsFor(clientUrl, "http://db1:2379").slice(0, -2), ...placeOf("10.0.0.1")];
+  await serves(command, () => call("snapshot", "save", "saved.db"));
+  const restoreAt = (host: string) => {
+    rmSync(join(directory, "data"), { recursive: true });
+    return keelson("snapshot", "restore", "saved.db", "--data-dir=data", ...placeOf(host));
+  };
+  await restoreAt("10.0.0.2");
+  expect(await errorOf(onNetwork())).toMatch(OPEN);
+  await restoreAt("10.0.0.1");
+  await serves(onNetwork());
 }, 120_000);

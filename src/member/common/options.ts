@@ -92,6 +92,15 @@ export interface Protection {
   readonly admitsRootCertificate?: boolean;
 }
 
+/** What the opened data says about the access to it. */
+export interface StoredAccess {
+  /** Whether the member has resumed from a WAL that lists it. False if it founds or joins a cluster. */
+  readonly isResumed: boolean;
+  readonly isAuthEnabled: boolean;
+  /** The client URLs that the members have published. A restored cluster has none yet. */
+  readonly clientUrls: readonly string[];
+}
+
 /** A member's settings and its I/O interfaces, such as the disk and the clock. Durations are in milliseconds. */
 export interface MemberOptions extends AccessOptions {
   readonly disk: Disk;
@@ -124,7 +133,7 @@ export interface MemberOptions extends AccessOptions {
    */
   readonly admit?: (data: OpenedData) => Promise<void>;
   /** Awaited after `admit`, and under the same conditions. */
-  readonly beforeExposure?: () => Promise<void>;
+  readonly beforeExposure?: (data: StoredAccess) => Promise<void>;
   /** Whether this member gives up uncommitted entries and all other members, and continues alone. */
   readonly forcesNewCluster?: boolean;
   /** Enables Raft's PreVote phase. Default: true, as in etcd. */

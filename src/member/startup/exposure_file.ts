@@ -10,13 +10,15 @@ const NAME = "exposure";
 export interface Exposure {
   /** The flags of the protections that a slip in the settings has left without effect. */
   readonly lostProtections: readonly string[];
+  /** Whether the cluster has served clients on a network address. */
+  readonly hasServedNetwork: boolean;
 }
 
 /** Returns undefined if the file is missing or damaged. Rejects with DiskError. */
 export async function readExposure(disk: Disk, dataDirectory: string): Promise<Exposure | undefined> {
-  const { lostProtections } = await readJsonFile(disk, `${dataDirectory}/member/${NAME}`) ?? {};
+  const { lostProtections, hasServedNetwork } = await readJsonFile(disk, `${dataDirectory}/member/${NAME}`) ?? {};
   if (!Array.isArray(lostProtections)) return undefined;
-  return { lostProtections: lostProtections.map(String) };
+  return { lostProtections: lostProtections.map(String), hasServedNetwork: hasServedNetwork === true };
 }
 
 /** Rejects with DiskError. */

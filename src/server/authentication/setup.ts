@@ -38,6 +38,9 @@ const WARNING_INTERVAL_MS = 30_000;
 
 const CREDENTIAL_REMEDY =
   "set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes";
+/** A root password would not do here, since it enables authentication only on a new cluster. */
+const OPEN_DATA_REMEDY =
+  "enable authentication while it serves only localhost, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes";
 
 const NOTHING: Declarations = { roles: [], users: [] };
 const NO_LEDGER: LedgerStore = { ledger: EMPTY_LEDGER, hasRecord: false, save: () => Promise.resolve() };
@@ -91,13 +94,22 @@ export class AuthenticationSetup {
 
   /** Throws if this member must not found a cluster. */
   checkFounding(): void {
-    const { environment, config: { chosenNetworkUrl, clientSecurity } } = this.#parts;
     this.#checkCredentials();
+    this.#refuseOpenAccess("a new cluster", CREDENTIAL_REMEDY);
+  }
+
+  /** Throws if data without authentication must not be served at an address where it has not been served before. */
+  checkOpenData(): void {
+    this.#refuseOpenAccess("this data has no authentication, and serving it", OPEN_DATA_REMEDY);
+  }
+
+  #refuseOpenAccess(subject: string, remedy: string): void {
+    const { environment, config: { chosenNetworkUrl, clientSecurity } } = this.#parts;
     const needsCertificate = chosenNetworkUrl?.startsWith("https:") && Boolean(clientSecurity?.caFile);
     const isProtected = this.protection !== undefined || needsCertificate;
     if (chosenNetworkUrl === undefined || isProtected || allowsOpenAccess(environment)) return;
     throw new Error(
-      `a new cluster at ${chosenNetworkUrl} would give the whole network full access: ${CREDENTIAL_REMEDY}`,
+      `${subject} at ${chosenNetworkUrl} would give the whole network full access: ${remedy}`,
     );
   }
 

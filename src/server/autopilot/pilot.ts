@@ -72,6 +72,8 @@ export interface Start {
   readonly name: string;
   readonly clusterToken: string;
   readonly origin: () => Promise<ClusterOrigin>;
+  /** The autopilot is founding, restoring or joining a cluster, and has checked itself that it may be open. */
+  readonly isChecked: boolean;
   /**
    * Resolves when the autopilot allows the member to take part in Raft with the data that it has opened. Rejects with
    * MemberRemovedError if the data is to be set aside.
@@ -174,6 +176,7 @@ export class Pilot {
       name: founder?.name ?? config.name,
       clusterToken: plan?.token ?? "",
       origin: () => this.#origin(),
+      isChecked: stage === "decided",
       admit: (data) =>
         this.#admit(this.#keeper = new DataKeeper(data, clock, (text) => this.#narrator.warn(text)), onWait),
     };
