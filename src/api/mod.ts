@@ -13,8 +13,8 @@
  * 4. Everything about a method is declared in its service. No interceptor knows a method by name.
  *
  * Read: services/cluster, as an example; declaration, implementation, implement (request, surplus_fields, response,
- * pending_response, message_streams), service, host, errors, frequent_heartbeats, renewed_tokens, api_metrics; writes/,
- * services/, inspect/, idempotency; catalog, interceptors/, assemble.
+ * pending_response, message_streams), service, host, errors, frequent_heartbeats, renewed_tokens, foreign_watchers,
+ * api_metrics; writes/, services/, inspect/, idempotency; catalog, interceptors/, assemble.
  */
 export { ApiMetrics } from "./api_metrics.ts";
 export { services, withBuiltOnServices } from "./assemble.ts";

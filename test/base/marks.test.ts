@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { compareMarks, marksText } from "../../src/base/marks.ts";
+import { compareMarks, marksText } from "../../src/base/history/marks.ts";
 
 const A = { a: "1111111111111111" };
 const B = { b: "2222222222222222" };

@@ -3,7 +3,7 @@
  * sends the current keys and values before their changes.
  */
 import { assert } from "../../base/assert.ts";
-import { marksText } from "../../base/marks.ts";
+import { marksText } from "../../base/history/marks.ts";
 import { Watch as EtcdWatch } from "../../gen/etcdserverpb/watch_pb.ts";
 import { ObserveRequestSchema, Watch } from "../../gen/keelson/v1/watch_pb.ts";
 import { TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";

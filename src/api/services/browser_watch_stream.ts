@@ -1,6 +1,6 @@
 /** One stream of keelson.v1.Watch, which runs on the handler of etcd's Watch and adds heartbeats. */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { MARKS_TAG } from "../../base/marks.ts";
+import { MARKS_TAG } from "../../base/history/marks.ts";
 import type { Handles } from "../../base/handles.ts";
 import { WIRE_BYTES, WireReader, wireTag, WireWriter } from "../../base/varint.ts";
 import {
@@ -116,7 +116,7 @@ export class Heartbeats {
  */
 export class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
   hasFrequentHeartbeats = false;
-  /** The cluster's marks (base/marks.ts), which are sent with the member ID. */
+  /** The cluster's marks (base/history/marks.ts), which are sent with the member ID. */
   marks = "";
   readonly #heartbeats: Heartbeats;
   /** The requests that remain to be passed to the handler, or undefined if there are none. */

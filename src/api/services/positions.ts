@@ -2,12 +2,12 @@
  * A position is the token with which a client resumes an Observe call. Positions are also the event IDs of `/kv?watch`
  * (frozen: clients keep them): `CLUSTER-MARKS-REVISION`.
  *
- * MARKS tells apart clusters with the same ID (base/marks.ts). A position resumes only if it shares a mark with this
+ * MARKS tells apart clusters with the same ID (base/history/marks.ts). A position resumes only if it shares a mark with this
  * member, or if neither has any. An older copy of a data directory has the same marks, so it accepts the positions of
  * the newer copy.
  */
 import { utf8 } from "../../base/bytes.ts";
-import { compareMarks, marksText } from "../../base/marks.ts";
+import { compareMarks, marksText } from "../../base/history/marks.ts";
 import { parseNatural } from "../../base/text/scalars.ts";
 import { WireWriter } from "../../base/varint.ts";
 import { idText } from "../../cluster/membership/mod.ts";

@@ -2,7 +2,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch as BrowserWatch, WatchResponseSchema as BrowserResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
-import { MARKS_METADATA, marksText } from "../../base/marks.ts";
+import { MARKS_METADATA, marksText } from "../../base/history/marks.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
 import {
   type MessageBody,
@@ -40,7 +40,7 @@ import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import type { Renewal } from "../renewed_tokens.ts";
-import { ForeignWatchers } from "./foreign_watchers.ts";
+import { ForeignWatchers } from "../foreign_watchers.ts";
 
 /** How long a stream whose token has ended may take to catch up, before it is ended regardless. */
 const ENDING_MS_MAX = 3000;

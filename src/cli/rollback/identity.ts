@@ -7,7 +7,7 @@
  * As text, an identity is a position without its revision (frozen: export files have it): `CLUSTER-MARKS`.
  */
 
-import { MEMBER_DIGITS, shortMarks } from "../../base/marks.ts";
+import { MEMBER_DIGITS, shortMarks } from "../../base/history/marks.ts";
 import { KeelsonWatch } from "../../client/messages/mod.ts";
 import type { Caller } from "../../client/mod.ts";
 import { currentHeader, ifOffered, withRetries } from "../../client/rollback/mod.ts";

@@ -3,7 +3,7 @@
  * revision, a compaction and a new ID. etcdutl has none of them.
  */
 
-import { clockRevision, RECOVERY_REVISION_BUMP } from "../../base/raised_revisions.ts";
+import { clockRevision, RECOVERY_REVISION_BUMP } from "../../base/history/raised_revisions.ts";
 import type { FlagValues } from "../../terminal/command_line/mod.ts";
 
 /** etcd's default for --initial-cluster-token. */

@@ -3,7 +3,7 @@
 import { dirname, join } from "node:path";
 import { EMPTY_BYTES, uint64Bytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { REVISION_MAX } from "../../base/limits.ts";
-import { RECOVERY_REVISION_BUMP } from "../../base/raised_revisions.ts";
+import { RECOVERY_REVISION_BUMP } from "../../base/history/raised_revisions.ts";
 import { AlarmMember } from "../../client/messages/mod.ts";
 import { DiskError, isDiskFull } from "../../io/disk.ts";
 import { silentLogger } from "../../io/log.ts";

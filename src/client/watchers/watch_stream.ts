@@ -1,6 +1,6 @@
 /** The two kinds of watch stream: etcd's bidirectional gRPC stream, and Keelson's server stream over Connect. */
 
-import { MARKS_METADATA, MARKS_TAG } from "../../base/marks.ts";
+import { MARKS_METADATA, MARKS_TAG } from "../../base/history/marks.ts";
 import { WireError } from "../../base/varint.ts";
 import { EtcdError } from "../error.ts";
 import { ETCDSERVERPB_WATCH_WATCH, KEELSON_V1_WATCH_WATCH } from "../messages/gen/paths/mod.ts";

@@ -1,4 +1,4 @@
-import { compareMarks } from "../../base/marks.ts";
+import { compareMarks } from "../../base/history/marks.ts";
 import { abortError, cancellationOf, EtcdError } from "../error.ts";
 import type { Event, Init, ResponseHeader, WatchCreateRequest, WatchResponse } from "../messages/mod.ts";
 import { listen, unlisten } from "../waiting.ts";
@@ -72,7 +72,7 @@ export class Watcher {
   /** The ID of the watched cluster, and the highest revision seen there. Each is 0 while it is unknown. */
   #clusterId: bigint;
   #reached: bigint;
-  /** The marks of the watched cluster (base/marks.ts), or undefined before the first stream. */
+  /** The marks of the watched cluster (base/history/marks.ts), or undefined before the first stream. */
   #marks: string | undefined;
   readonly openedMs: number = performance.now();
   /** The watcher's current stream. Late responses from other streams are ignored. */

@@ -11,7 +11,7 @@ import {
 } from "../../base/conditions/condition.ts";
 import { fromHold } from "../../base/conditions/older_texts.ts";
 import { ROWS } from "../../base/conditions/table.ts";
-import { RECOVERY_REVISION_BUMP } from "../../base/raised_revisions.ts";
+import { RECOVERY_REVISION_BUMP } from "../../base/history/raised_revisions.ts";
 import type { Hold } from "../membership/mod.ts";
 import { type Decision, namesOf, waitOn } from "./decision.ts";
 import { type DataDisk, isFreshRestore, serves, type Sides } from "./sides.ts";

@@ -4,7 +4,7 @@
 
 import { Backoff } from "../../../base/time/backoff.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
-import { MARKS_METADATA, MARKS_TAG } from "../../../base/marks.ts";
+import { MARKS_METADATA, MARKS_TAG } from "../../../base/history/marks.ts";
 import { WireError } from "../../../base/varint.ts";
 import { type CallListener, EtcdError, type TransportCall } from "../../../client/mod.ts";
 import {
@@ -89,7 +89,7 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   hasRequestedProgress = false;
   /** The last header that the member has sent. */
   header: Uint8Array = new Uint8Array(0);
-  /** The cluster's marks (base/marks.ts), which precede the first confirmation of a call. etcd sends none. */
+  /** The cluster's marks (base/history/marks.ts), which precede the first confirmation of a call. etcd sends none. */
   marks = "";
   patienceMs: number = CALL_PATIENCE_MS;
 

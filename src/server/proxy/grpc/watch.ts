@@ -7,7 +7,7 @@ import { decodeStreamed, type Renewal } from "../../../api/mod.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { compareMarks, MARKS_METADATA } from "../../../base/marks.ts";
+import { compareMarks, MARKS_METADATA } from "../../../base/history/marks.ts";
 import { clampInt64 } from "../../../base/varint.ts";
 import { cancellationOf, EtcdError, isTokenError } from "../../../client/mod.ts";
 import {

@@ -20,7 +20,7 @@
 import { latin1 } from "../../../base/bytes.ts";
 import { cancellationOf, type EtcdError } from "../../../client/mod.ts";
 import { WatchCreateRequest } from "../../../client/messages/mod.ts";
-import { isOfAnotherHistory } from "../../../base/raised_revisions.ts";
+import { isOfAnotherHistory } from "../../../base/history/raised_revisions.ts";
 import { FeedStream, type FeedStreamOptions, type StreamFeed } from "./feed_stream.ts";
 import { SharedResponse, type WatchMessage } from "./watch_message.ts";
 
@@ -54,7 +54,7 @@ export interface ProxyWatcher {
   readonly range: WatchedRange;
   /** The first revision that the watcher may be sent, or 0 if that is unknown until the cluster has created it. */
   next: number;
-  /** Reports the marks (base/marks.ts) of the cluster that has created the watcher's feed, before any of its responses. */
+  /** Reports the marks (base/history/marks.ts) of the cluster that has created the watcher's feed, before any of its responses. */
   marked(marks: string): void;
   /** The cluster has created the watcher, perhaps again after a lost connection. */
   created(message: WatchMessage): void;

@@ -4,10 +4,10 @@
  * cancelled as compacted, after which their clients read everything again.
  */
 
-import { isOfAnotherHistory } from "../../base/raised_revisions.ts";
-import type { WatchStream } from "../../member/mod.ts";
-import type { StreamCall } from "../../transport/rpc/call/mod.ts";
-import type { MemberHost } from "../host.ts";
+import { isOfAnotherHistory } from "../base/history/raised_revisions.ts";
+import type { WatchStream } from "../member/mod.ts";
+import type { StreamCall } from "../transport/rpc/call/mod.ts";
+import type { MemberHost } from "./host.ts";
 
 /** The pause after a linearizable read has failed. */
 const RETRY_MS = 1000;

@@ -2,13 +2,13 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { expect, spyOn, test } from "bun:test";
-import { utf8 } from "../../../src/base/bytes.ts";
-import { clockRevision } from "../../../src/base/raised_revisions.ts";
-import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { Watch, WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import { SimulatedCluster } from "../../harness/cluster.ts";
-import { ClusterClient } from "../../harness/cluster_client.ts";
-import { TestMember } from "../../harness/member.ts";
+import { utf8 } from "../../src/base/bytes.ts";
+import { clockRevision } from "../../src/base/history/raised_revisions.ts";
+import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { Watch, WatchResponseSchema } from "../../src/gen/etcdserverpb/watch_pb.ts";
+import { SimulatedCluster } from "../harness/cluster.ts";
+import { ClusterClient } from "../harness/cluster_client.ts";
+import { TestMember } from "../harness/member.ts";
 
 const NOW_MS = Date.UTC(2027, 0, 1);
 const RECOVERED = BigInt(clockRevision(NOW_MS));
