@@ -102,10 +102,10 @@ async function checkConsole(context: Context, cluster: Cluster): Promise<void> {
 
 /** The steps of docs/tls.md, while clients also connect for every request. */
 async function rotate(context: Context, cluster: Cluster, first: string): Promise<string> {
+  // The last step closes the connections that were opened with the old secret. No handshake may fail.
   const refusals = () =>
-    cluster.members.flatMap((member) =>
-      member.lastLog().match(/^.*(?:unknown .*authority|bad certificate).*$/gm) ?? []
-    );
+    cluster.members.flatMap((member) => member.lastLog().match(/^.*(?:unknown .*authority|bad certificate).*$/gm) ?? [])
+      .filter((line) => !line.includes("connection whose certificate is no longer trusted"));
   const earlier = new Set(refusals());
   const traffic = await startTraffic(context, cluster, "client", "--newcomers", "1");
   const second = await cluster.keelson("secret", "new");

@@ -9,6 +9,7 @@ import { PROJECT_DIRECTORY } from "../tools.ts";
 /** Clocks, measurements and random values, which also differ between members with equal data. */
 const NOISE = [
   "AuthenticateResponse.token",
+  "ClaimResponse.prefix",
   "LeaseTimeToLiveResponse.TTL",
   "ListedLease.ttl",
   "Change.time_ms",
