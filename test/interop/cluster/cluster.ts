@@ -359,7 +359,7 @@ export class Cluster {
     if (bootstrap === "by flags") return [];
     if (bootstrap === "self-managed") {
       const peers = this.members.map((member) => member.peerAddress);
-      return ["--cluster-peers", peers.join(), ...peers.length > 1 ? ["--cluster-address", peerAddress] : []];
+      return ["--cluster-peers", peers.join(), "--cluster-address", peerAddress];
     }
     const { token = `interop-${this.#host.settings.port}` } = this.#options;
     return ["--initial-cluster", this.initialCluster, "--initial-cluster-token", token];
