@@ -1,7 +1,7 @@
 /**
  * Finds out whether writes were lost between this follower and a leader that stays in office. The follower raises its
  * epoch, which voids its earlier attempts, and proposes a barrier: an entry without effect. The attempts that are unseen
- * when the barrier is applied can be repeated. docs/reference/raft-extensions.md states the rules.
+ * when the barrier is applied can be repeated. docs/internals/raft-extensions.md states the rules.
  */
 import { assert } from "../base/assert.ts";
 import type { Fence } from "../cluster/raft/mod.ts";

@@ -1,6 +1,6 @@
 /**
  * Replication joins Raft to the WAL and to the peers. It takes a proposal from its arrival to its commit, proposes it
- * again if it was lost, and decides when the applied state may be saved. docs/reference/raft-extensions.md numbers its
+ * again if it was lost, and decides when the applied state may be saved. docs/internals/raft-extensions.md numbers its
  * rules.
  *
  * It knows nothing of users, tenants, space or what entries mean, and has no timers. The member calls `Driver.takeTurn`

@@ -1,6 +1,6 @@
 /**
  * Takes this member's proposals through their stages, and proposes one again only if its earlier attempt is known to
- * have had no effect. A later term or a barrier proves that an attempt was lost (docs/reference/raft-extensions.md).
+ * have had no effect. A later term or a barrier proves that an attempt was lost (docs/internals/raft-extensions.md).
  *
  * Proposals leave the queue in the order of their arrival. One that has to wait holds back all behind it, unless it
  * `mayBePassed`: it then holds back only the others that may be passed.

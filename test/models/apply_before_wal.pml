@@ -1,5 +1,5 @@
 // Applying before the WAL: one member whose disk may stall at any step, and whose power may fail between any two.
-// docs/reference/raft-extensions.md explains the rules. Comments name the code that a step stands for.
+// docs/internals/raft-extensions.md explains the rules. Comments name the code that a step stands for.
 //
 // Raft's guarantees are assumed. The log of each term's leader is chosen at the start, and a leader may commit any
 // entry that all later leaders have, with or without this member. Any message of any leader may arrive at any time,

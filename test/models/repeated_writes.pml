@@ -1,4 +1,4 @@
-// Repeated writes: fences, epochs and barriers. docs/reference/raft-extensions.md states the rules.
+// Repeated writes: fences, epochs and barriers. docs/internals/raft-extensions.md states the rules.
 //
 // One member, the sender, proposes the writes of its callers. The model checks three properties:
 //

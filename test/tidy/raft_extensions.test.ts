@@ -9,7 +9,7 @@ const captures = (text: string, pattern: RegExp): string[][] =>
   [...text.matchAll(pattern)].map((match) => match.slice(1));
 
 /** Each section of the page names its model, and has a table of rules. */
-const SECTIONS = read("docs/reference/raft-extensions.md").split(/^## /m).slice(1).map((text) => ({
+const SECTIONS = read("docs/internals/raft-extensions.md").split(/^## /m).slice(1).map((text) => ({
   model: /test\/models\/\w+\.pml/.exec(text)![0],
   rules: captures(text, /^\| [A-Z]\d+ +\| `(\w+)` +\|[^|]+\|([^|]+)\|([^|]+)\|$/gm)
     .map(([name, functions, tests]) => ({ name, functions, tests })),

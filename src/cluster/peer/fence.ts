@@ -1,6 +1,6 @@
 /**
  * The routes of fenced proposals, which etcd must never get: a stream that the peer requested with FENCE_FIELD, or a
- * POST to FENCED_PROPOSAL_PATH. docs/reference/raft-extensions.md explains why.
+ * POST to FENCED_PROPOSAL_PATH. docs/internals/raft-extensions.md explains why.
  */
 
 import type { HttpField } from "../../io/net.ts";

@@ -2,7 +2,7 @@
  * Proposals: a leader appends them, a follower passes them on, everyone else drops them.
  *
  * A PROPOSAL message that has a term is _fenced_: it can be appended only in that term. It also has its sender's run in
- * `index`, and an epoch in `logTerm` (frozen: on the wire). docs/reference/raft-extensions.md states the rules.
+ * `index`, and an epoch in `logTerm` (frozen: on the wire). docs/internals/raft-extensions.md states the rules.
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";

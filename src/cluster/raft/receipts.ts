@@ -1,7 +1,7 @@
 /**
  * Receipts keep entries flowing to a follower whose disk is stalled, so that it can still apply what the others commit.
  * A receipt never moves `match`, so it commits nothing. It travels in `index` of a HEARTBEAT_RESPONSE, if `index` of the
- * HEARTBEAT was not 0 (frozen: on the wire). docs/reference/raft-extensions.md specifies both fields.
+ * HEARTBEAT was not 0 (frozen: on the wire). docs/internals/raft-extensions.md specifies both fields.
  */
 
 import { type Progress, ProgressState } from "./tracker/mod.ts";

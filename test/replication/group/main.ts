@@ -14,7 +14,7 @@
  * if the power failed during it, and `writes.ts` checks that writes are applied once and in order. The sweeps run 100
  * seeds. A thousand take about a minute.
  *
- * `removals.ts` removes each rule of docs/reference/raft-extensions.md, such as HOLD, that lies in `src/replication` or
+ * `removals.ts` removes each rule of docs/internals/raft-extensions.md, such as HOLD, that lies in `src/replication` or
  * in Raft, and names the others. `test/tidy` requires one or the other for a new rule. Scripted tests of the module
  * start from `test/replication/follower.ts`.
  */

@@ -1,6 +1,6 @@
 /**
- * For each rule of docs/reference/raft-extensions.md, the changes of the sources that remove it. `before` occurs exactly
- * once in its file.
+ * For each rule of docs/internals/raft-extensions.md, the changes of the sources that remove it. `before` occurs
+ * exactly once in its file.
  */
 
 type Change = readonly [file: string, before: string, after: string];

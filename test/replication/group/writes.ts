@@ -1,4 +1,4 @@
-/** The state machine, and the three guarantees of repeated writes (docs/reference/raft-extensions.md). */
+/** The state machine, and the three guarantees of repeated writes (docs/internals/raft-extensions.md). */
 
 import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
 import type { StagedProposal } from "../../../src/replication/mod.ts";
