@@ -16,7 +16,7 @@ export function withAccessChecks(methods: readonly ServiceMethod[], member: Memb
     const mustConfirm = required === "admin" && method.effect !== "read" && !method.needsNoQuorum;
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
       const denied = required === "admin" ? facade.access.checkAdmin(caller) : facade.access.checkUser(caller);
-      if (denied !== undefined && method.path === COMPACT_PATH) facade.compactionDenials.note(caller);
+      if (denied !== undefined && method.path === COMPACT_PATH) facade.compactionDenials.noteCompact(caller);
       if (denied !== undefined && !(method.servesProxies && isNameless(caller))) throw fromApply(denied);
       if (!mustConfirm || !mayLagInAccess(member)) return method.handle(call, request, caller);
       const copy = request.slice();

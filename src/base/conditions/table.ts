@@ -170,7 +170,7 @@ export const MEMBER_ROWS = {
   COMPACTION_DENIED: [
     "warning",
     "has denied a compaction[ to the user {user}], and nothing has compacted since, so the history grows",
-    "Compact needs the root role, which also covers kube-apiserver's key compact_rev_key[: run `user grant-role {userWord} root`]. Or give kube-apiserver --etcd-compaction-interval=0, and every member --auto-compaction-retention=5m",
+    "Compact needs the root role. Give every member --auto-compaction-retention=5m, and stop the client's compactions (kube-apiserver: --etcd-compaction-interval=0)[. Or, if this user of the key compact_rev_key is kube-apiserver's, run `user grant-role {compactorWord} root`]",
   ],
   REVISIONS_EXHAUSTED: [
     "refusal",
@@ -527,6 +527,7 @@ export const OBSERVED_ROWS = {
     "synchronize the clocks with NTP: certificates and tokens depend on the time",
   ],
   BACKUP_EMPTY: ["warning", "has nothing to restore yet", BACKUP_REMEDY],
+  BACKUP_FAILING: ["warning", "has failed in its last attempt on {members}", BACKUP_REMEDY],
   BACKUP_SCATTERED: [
     "problem",
     "is in a directory that the members do not share ({groups}), so none is sure to hold the newest state",
@@ -577,6 +578,9 @@ const MEMORY_NEED =
 const REWRITE_NEED = "has {freeBytes} free; a rewrite of the database or a received snapshot needs up to {neededBytes}";
 const TAKEOVER_NEED = "needs {neededBytes} of {resource} under Keelson; there are {availableBytes}";
 const MAIN_THREAD = "has a main thread that is {percent} % busy ({averagePercent} % since its start)";
+const NOT_COMPACTED = "is not compacted automatically by any Keelson member";
+const COMPACTION_REMEDY =
+  "set --quota-auto-compaction or --auto-compaction-retention on every member, unless a client compacts, as kube-apiserver does within ten minutes of its start";
 const DESCRIPTORS = "the limit is {limitCount} per process";
 
 export const DOCTOR_ROWS = {
@@ -600,13 +604,20 @@ export const DOCTOR_ROWS = {
     "no member has --backup-to",
     "set it on every member, unless `keelson backup run` or scheduled snapshots back this cluster up",
   ],
+  BACKUP_UNCHECKED: [
+    "warning",
+    "was not checked, since not every member has reported on it",
+    "pass a user's credentials, and check that every member is up, runs this release, and serves /metrics. `keelson backup list` shows what can be restored",
+  ],
   BACKUP_RESTORABLE: ["fine", "{summary}"],
   COMPACTED_BY_MEMBERS: ["fine", "is compacted automatically by {members}"],
-  COMPACTED_BY_OTHERS: ["fine", "was last compacted {ageMs} ago, by a client or by etcd"],
-  COMPACTION_ABSENT: [
+  COMPACTED_BY_KUBERNETES: ["fine", "is compacted by kube-apiserver"],
+  COMPACTION_ABSENT: ["warning", `${NOT_COMPACTED}, and has never been compacted`, COMPACTION_REMEDY],
+  COMPACTION_OVERDUE: ["warning", `${NOT_COMPACTED}, and its oldest revision is over an hour old`, COMPACTION_REMEDY],
+  COMPACTION_UNCONFIRMED: [
     "warning",
-    "is not compacted automatically by any Keelson member, and no compaction was seen in the last hour",
-    "set --quota-auto-compaction or --auto-compaction-retention on every member, unless a client compacts, as kube-apiserver does five minutes after its start",
+    `${NOT_COMPACTED}, and nothing that this user may read shows that a client compacts regularly`,
+    COMPACTION_REMEDY,
   ],
   RETENTION_PARTIAL: [
     "warning",

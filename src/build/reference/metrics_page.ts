@@ -68,7 +68,7 @@ function everyMetric(): Metric[] {
     ...namespaceMetrics(anything(), true),
     ...certificates.metrics(),
     ...logMetrics({ droppedCount: 0 }),
-    ...backupMetrics(anything(), 0),
+    ...backupMetrics(anything(), 0, false),
     ...autopilotMetrics([], 0),
     ...conditionMetrics([conditionOf("STARTING")]),
     ...usersFileMetrics(false),

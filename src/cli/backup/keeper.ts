@@ -18,8 +18,8 @@ export interface KeeperOptions {
   readonly stop: AbortSignal;
   /** After `stop`, keep uploading new entries for up to this long, since the member may be draining its clients. */
   readonly lingerMs: number;
-  /** Called about once a second, with the number of the archiver's rounds that have failed so far. */
-  readonly onProgress: (failureCount: number) => void;
+  /** Called about once a second, with the number of failed rounds so far, and whether the last round has failed. */
+  readonly onProgress: (failureCount: number, isFailing: boolean) => void;
 }
 
 /**
@@ -30,13 +30,13 @@ export async function keepBackup(
   { archiver, log, stop, lingerMs, onProgress }: KeeperOptions,
 ): Promise<string | undefined> {
   let failureCount = 0;
+  let isFailing = false;
   let polledMs = performance.now();
   let problem = `the store did not respond within ${formatDuration(BACKUP_LAST_ROUND_MS)}`;
   const ended = new AbortController();
 
   const work = async (): Promise<void> => {
     const backoff = new Backoff(BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX);
-    let isFailing = false;
     while (!stop.aborted) {
       let waitMs = BACKUP_POLL_MS;
       try {
@@ -51,7 +51,7 @@ export async function keepBackup(
         waitMs = backoff.next();
         log.warn("the backup failed; retrying", { "error": (error as Error).message, "after": formatDuration(waitMs) });
       }
-      onProgress(failureCount);
+      onProgress(failureCount, isFailing);
       await pause(waitMs, stop);
     }
   };
@@ -64,7 +64,7 @@ export async function keepBackup(
       polledMs = performance.now();
       // Errors are ignored here, because the next `archiver.round` reports the same error.
       await archiver.observe().catch(() => {});
-      onProgress(failureCount);
+      onProgress(failureCount, isFailing);
     }
   };
 

@@ -39,8 +39,8 @@ export class ParentMember implements BackupSource {
     await this.#ask((id) => send(process.stdout, { kind: "database", id, path }));
   }
 
-  tell(statistics: ArchiverMetrics, failureCount: number): void {
-    send(process.stdout, { kind: "figures", figures: statistics, failureCount });
+  tell(statistics: ArchiverMetrics, failureCount: number, isFailing: boolean): void {
+    send(process.stdout, { kind: "figures", figures: statistics, failureCount, isFailing });
   }
 
   #ask(sendRequest: (id: number) => void): Promise<MemberResponse | undefined> {

@@ -94,8 +94,8 @@ export async function runBackup(invocation: Invocation): Promise<number> {
       log,
       stop: stop.signal,
       lingerMs: parent === undefined ? LINGER_MS : 0,
-      onProgress: (failureCount) =>
-        parent?.tell({ ...archiver.statistics, directoryId: directoryId?.poll() }, failureCount),
+      onProgress: (failureCount, isFailing) =>
+        parent?.tell({ ...archiver.statistics, directoryId: directoryId?.poll() }, failureCount, isFailing),
     });
     if (problem === undefined) log.info("stopped the backup", { "last-entry": archiver.storedIndex });
     else log.error("stopped the backup; the last writes may be missing in it", { "error": problem });

@@ -1,12 +1,12 @@
-/** Checks a cluster against the production checklist of docs/clustering.md, by its members' metrics. */
+/** Checks a cluster against the production checklist of docs/clustering.md. */
 
 import { type Condition, condition, conditionOf, find } from "../../base/conditions/condition.ts";
 import { nameOf } from "../../cluster/membership/mod.ts";
 import { backupText, type Survey } from "../overview/mod.ts";
 import { metricOf, sumOf } from "./measure.ts";
+import { keelsonsOf } from "./overview.ts";
+import type { RetainedHistory } from "./retained_history.ts";
 
-/** A compaction that is older than this does not show that something compacts regularly. */
-const COMPACTION_AGE_MS_MAX = 3_600_000;
 /** From this load on, calls begin to queue for the main thread. */
 const BUSY_PERCENT = 70;
 /** A main thread lacks a core if it waits for one this long. A shorter wait counts if the thread has no idle time. */
@@ -22,15 +22,25 @@ export interface Sample {
   readonly atMs: number;
 }
 
-/** Returns no condition if the backup has a finding of its own, or if it is not known whether there is one. */
-export function backupCondition(survey: Survey): Condition | undefined {
-  const { backup } = survey;
+/** Returns no condition if `findings` has one about the backup, which is then the verdict. */
+export function backupCondition(survey: Survey, findings: readonly Condition[]): Condition | undefined {
+  const { backup, members } = survey;
+  if (findings.some(({ code }) => code.startsWith("BACKUP_"))) return undefined;
   if (backup === "none") return conditionOf("BACKUP_ABSENT");
-  return backup?.restorable_ms ? condition("BACKUP_RESTORABLE", { summary: backupText(survey) }) : undefined;
+  const isStored = members.some(({ measured }) =>
+    measured?.backup?.isRestorable && measured.backup.isFailing === false
+  );
+  if (!isStored || !backup?.restorable_ms) return conditionOf("BACKUP_UNCHECKED");
+  return condition("BACKUP_RESTORABLE", { summary: backupText(survey) });
 }
 
-/** `pages` has each member's metrics, or "" if they could not be read. Nothing is claimed without any. */
-export function compactionCondition({ members }: Survey, pages: readonly string[]): Condition | undefined {
+/** `pages` has each member's metrics, or "" if they could not be read. Nothing is claimed without any, or for etcd alone. */
+export function compactionCondition(
+  survey: Survey,
+  pages: readonly string[],
+  history: RetainedHistory,
+): Condition | undefined {
+  const { members } = survey;
   const withSetting = (metric: string, value: number) => members.filter((_, i) => metricOf(pages[i], metric) === value);
   const byQuota = withSetting("keelson_quota_auto_compaction", 1);
   if (byQuota.length > 0) return condition("COMPACTED_BY_MEMBERS", { members: byQuota.map(nameOf) });
@@ -44,10 +54,19 @@ export function compactionCondition({ members }: Survey, pages: readonly string[
     return condition("COMPACTED_BY_MEMBERS", { members: retaining.map(nameOf) });
   }
   const isExplained = members.some(({ conditions }) => find(conditions, "COMPACTION_DENIED"));
-  if (isExplained || pages.every((page) => page === "")) return undefined;
-  const lastSeconds = Math.max(...pages.map((page) => metricOf(page, "etcd_debugging_mvcc_db_compaction_last") || 0));
-  const ageMs = 1000 * Math.max(0, Math.round(Date.now() / 1000 - lastSeconds));
-  return ageMs > COMPACTION_AGE_MS_MAX ? conditionOf("COMPACTION_ABSENT") : condition("COMPACTED_BY_OTHERS", { ageMs });
+  if (isExplained || pages.every((page) => page === "") || keelsonsOf(survey).length === 0) return undefined;
+  return clientCompactionCondition(history);
+}
+
+/** A short history alone does not pass, since one manual compaction leaves it too. */
+function clientCompactionCondition(
+  { compactRevision, agedRevision, compactorRevision = 0 }: RetainedHistory,
+): Condition {
+  if (compactRevision === 0) return conditionOf("COMPACTION_ABSENT");
+  if (compactRevision === undefined || agedRevision === undefined) return conditionOf("COMPACTION_UNCONFIRMED");
+  if (agedRevision >= compactRevision) return conditionOf("COMPACTION_OVERDUE");
+  // Kubernetes' compactor writes its key, and then compacts to an earlier revision.
+  return conditionOf(compactorRevision > compactRevision ? "COMPACTED_BY_KUBERNETES" : "COMPACTION_UNCONFIRMED");
 }
 
 /** Compares two samples of one member. Returns no condition for etcd, or if the member has restarted between them. */

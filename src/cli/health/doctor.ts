@@ -14,6 +14,7 @@ import { backupCondition, compactionCondition, mainThreadCondition, type Sample 
 import { complete } from "./overview.ts";
 import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
 import { measure, withPage } from "./measure.ts";
+import { readRetainedHistory } from "./retained_history.ts";
 import { etcdQuotaConditions, memoryConditions, rewriteConditions, takeoverConditions } from "./sizing.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
@@ -69,12 +70,13 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   const whole = await complete({ ...seen, members }, settings);
   const { state, text: summary, isServing, hasConflict } = summaryOf(whole);
   const verdict = condition(state === "healthy" ? "CLUSTER_HEALTHY" : "CLUSTER_IMPAIRED", { summary, state });
-  const mainThreads = await loads;
+  const findings = findingsOf(whole);
+  const [mainThreads, history] = await Promise.all([loads, readRetainedHistory(whole, settings)]);
   return [
     ...about("cluster", [isServing && !hasConflict && verdict]),
-    ...findingsOf(whole),
-    ...about("backup", [backupCondition(whole)]),
-    ...about("history", [compactionCondition(whole, pages)]),
+    ...findings,
+    ...about("backup", [backupCondition(whole, findings)]),
+    ...about("history", [compactionCondition(whole, pages, history)]),
     ...whole.members.flatMap(({ name, conditions }, i) =>
       about(name, [
         ...conditions.filter(({ code }) => code === "SETTING_NOTED").map((one) => ({

@@ -83,7 +83,10 @@ export function sumOf(page: string, name: string): number {
 export function backupOf(page: string): Measurements {
   const valueOf = (name: string) => metricOf(page, `keelson_backup_${name}`);
   const lagMs = valueOf("lag_seconds") * 1000;
-  return Number.isNaN(lagMs) ? {} : { backup: { lagMs, isRestorable: valueOf("restorable_timestamp_seconds") > 0 } };
+  if (Number.isNaN(lagMs)) return {};
+  const isRestorable = valueOf("restorable_timestamp_seconds") > 0;
+  const failing = valueOf("failing");
+  return { backup: { lagMs, isRestorable, isFailing: Number.isNaN(failing) ? undefined : failing > 0 } };
 }
 
 /** Reads the state of the namespaces from a page of Prometheus metrics. */

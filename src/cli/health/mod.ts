@@ -4,7 +4,7 @@
  * Invariants
  * 1. The commands change nothing, except that `doctor` writes and removes a small file to measure the disk.
  *
- * Read in this order: status, overview; machine, measure, sizing, doctor.
+ * Read in this order: status, overview; machine, measure, sizing, retained_history, checklist, doctor.
  */
 
 import type { Command } from "../../terminal/command_line/mod.ts";

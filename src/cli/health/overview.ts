@@ -15,7 +15,7 @@ import { findsProposalStuck } from "./proposal.ts";
  * survey of the members. The survey must include metrics, which tell which members have namespaces.
  */
 export async function complete(seen: Survey, settings: ClientSettings): Promise<Survey> {
-  const keelsons = seen.members.filter(({ response }) => response !== undefined && response.keelsonVersion !== null);
+  const keelsons = keelsonsOf(seen);
   const hosts = keelsons.filter(({ measured: { namespaces } = {} }) =>
     namespaces !== "unsupported" && namespaces?.count !== 0
   );
@@ -32,11 +32,21 @@ export async function complete(seen: Survey, settings: ClientSettings): Promise<
     ),
     findsProposalStuck(seen, settings),
   ]);
-  return { ...withOverview(seen, overview), tenantConditions: tenants && shareConditions(tenants), isProposalStuck };
+  return {
+    ...withOverview(seen, overview),
+    tenantConditions: tenants && shareConditions(tenants),
+    isProposalStuck,
+    compactRevision: overview && Number(overview.compact_revision),
+  };
+}
+
+/** Returns the members that have responded, and run Keelson. */
+export function keelsonsOf({ members }: Survey): Survey["members"] {
+  return members.filter(({ response }) => response !== undefined && response.keelsonVersion !== null);
 }
 
 /** Runs `ask` with a client for any of `members`. Returns undefined if there are none, or if the RPC fails. */
-async function askAny<Result>(
+export async function askAny<Result>(
   members: Survey["members"],
   settings: ClientSettings,
   ask: (caller: ReturnType<typeof openCaller>, signal: AbortSignal) => Promise<Result>,

@@ -59,6 +59,8 @@ export interface Survey extends ClusterHealth {
   readonly clusterId?: bigint;
   /** The continuous backup; "none" if all members have responded, and none has one; undefined if that is not known. */
   readonly backup?: Backup | "none";
+  /** The oldest revision that can be read; 0 if the store was never compacted, and undefined if that is not known. */
+  readonly compactRevision?: number;
   /** Autopilot events, the newest first. Undefined if no member has an autopilot, or none has responded. */
   readonly autopilotEvents?: readonly ClusterEvent[];
 }

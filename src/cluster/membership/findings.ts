@@ -211,7 +211,9 @@ function ofBackup(members: readonly MemberHealth[]): Condition | false {
   const lagMs = Math.max(...backups.map(({ lagMs }) => lagMs));
   const isLate = lagMs >= BACKUP_LAG_WARNING_MS;
   if (backups.some(({ isRestorable }) => isRestorable)) {
-    return isLate && condition("BACKUP_LATE", { lagMs: wholeSeconds(lagMs) });
+    if (isLate) return condition("BACKUP_LATE", { lagMs: wholeSeconds(lagMs) });
+    const failing = members.filter(({ measured }) => measured?.backup?.isFailing);
+    return failing.length > 0 && condition("BACKUP_FAILING", { members: failing.map(nameOf) });
   }
   // The member that stores the backup may be down. "Nothing to restore" would then make an operator recover without the
   // backup.

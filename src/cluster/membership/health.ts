@@ -46,7 +46,13 @@ export interface Measurements {
    * The state of the member's backup, if it has --backup-to. In a cluster, one member stores the backup and the others
    * report nothing restorable.
    */
-  readonly backup?: { readonly lagMs: number; readonly isRestorable: boolean; readonly directoryId?: string };
+  readonly backup?: {
+    readonly lagMs: number;
+    readonly isRestorable: boolean;
+    /** Whether the archiver's last attempt has failed; undefined if the observer does not know. */
+    readonly isFailing?: boolean;
+    readonly directoryId?: string;
+  };
   /** "unsupported": the member is etcd, or a release of Keelson without namespaces. */
   readonly namespaces?:
     | {

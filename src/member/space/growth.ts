@@ -1,13 +1,10 @@
-import { equalBytes, startsWith, utf8 } from "../../base/bytes.ts";
-import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
+import { equalBytes, startsWith } from "../../base/bytes.ts";
+import { COMPACTOR_KEY, RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import { WireError } from "../../base/varint.ts";
 import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { readEntry, txnCost } from "../../state/apply/mod.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
 import { decodeTxnRequest, RaftOperation, type RequestOp } from "../../transport/wire/mod.ts";
-
-/** Kubernetes' compactor writes this key in a transaction, and compacts only if that succeeds. */
-export const COMPACTOR_KEY: Uint8Array = utf8("compact_rev_key");
 
 /**
  * The kind of data that a proposal adds. "way_back" is a write that helps to regain space: it puts only the compactor's

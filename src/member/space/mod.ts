@@ -20,7 +20,6 @@ export type { Capacity } from "./capacity.ts";
 export * from "./capacity_model.ts";
 export { capacityConditions, type CapacityView } from "./capacity_view.ts";
 export { CompactionQueue } from "./compaction_queue.ts";
-export { COMPACTOR_KEY } from "./growth.ts";
 export { HistorySurvey } from "./history_survey.ts";
 export { logQuota } from "./quota_log.ts";
 export { SpaceAlarm } from "./space_alarm.ts";

@@ -14,7 +14,12 @@ export type FromArchiver =
   | { readonly kind: "status"; readonly id: number; readonly waitMs: number }
   /** Asks the member to provide its database as a file at `path`. */
   | { readonly kind: "database"; readonly id: number; readonly path: string }
-  | { readonly kind: "figures"; readonly figures: ArchiverMetrics; readonly failureCount: number }
+  | {
+    readonly kind: "figures";
+    readonly figures: ArchiverMetrics;
+    readonly failureCount: number;
+    readonly isFailing: boolean;
+  }
   | { readonly kind: "log"; readonly level: LogLevel; readonly message: string; readonly fields?: LogFields };
 
 export type ToArchiver =

@@ -1,7 +1,7 @@
 import type { ArchiverMetrics } from "../../backup/mod.ts";
 import { counter, gauge, type Metric } from "../../observability/prometheus/mod.ts";
 
-export function backupMetrics(statistics: ArchiverMetrics, failureCount: number): Metric[] {
+export function backupMetrics(statistics: ArchiverMetrics, failureCount: number, isFailing: boolean): Metric[] {
   return [
     gauge(
       "keelson_backup_restorable_timestamp_seconds",
@@ -14,6 +14,7 @@ export function backupMetrics(statistics: ArchiverMetrics, failureCount: number)
       statistics.lagMs / 1000,
     ),
     gauge("keelson_backup_lag_bytes", "Bytes of WAL that were read but are not in the backup yet.", statistics.lagSize),
+    gauge("keelson_backup_failing", "1 if the last attempt to store the backup has failed.", Number(isFailing)),
     counter("keelson_backup_failures_total", "Failed attempts to store the backup; each is retried.", failureCount),
     gauge(
       "keelson_backup_base_timestamp_seconds",

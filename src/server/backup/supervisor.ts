@@ -62,6 +62,8 @@ export class BackupSupervisor {
   /** The failure counts of earlier archiver processes, and of the current one. */
   #failuresBefore = 0;
   #failures = 0;
+  /** Whether the last round has failed, or the archiver has exited since. */
+  #isFailing = false;
   /** The member's state when it began to serve, and the monotonic time of that. */
   #first: { readonly index: number; readonly revision: number; readonly ms: number } | undefined;
 
@@ -85,7 +87,7 @@ export class BackupSupervisor {
   }
 
   metrics(): Metric[] {
-    return backupMetrics(this.statistics, this.statistics.failureCount);
+    return backupMetrics(this.statistics, this.statistics.failureCount, this.#isFailing);
   }
 
   /**
@@ -126,6 +128,7 @@ export class BackupSupervisor {
       this.#child = undefined;
       this.#failuresBefore += this.#failures + 1;
       this.#failures = 0;
+      this.#isFailing = true;
       if (this.#tasks.isStopped) return;
       const pauseMs = this.#backoff.next();
       log.warn("the archiver exited; restarting it", { "reason": reason, "after-ms": pauseMs });
@@ -140,6 +143,7 @@ export class BackupSupervisor {
     if (message.kind === "figures") {
       this.#statistics = message.figures;
       this.#failures = message.failureCount;
+      this.#isFailing = message.isFailing;
       this.#toldMs = performance.now();
       if (message.failureCount === 0) this.#backoff.reset();
     } else if (message.kind === "log") {

@@ -22,7 +22,7 @@ async function started() {
   };
 }
 
-test("status reports a user that was denied a compaction, until its advice has been followed", async () => {
+test("status reports a user that was denied a compaction, but does not advise making it root", async () => {
   await using cluster = await started();
   const { ctl } = cluster;
   const setUp = ["user add root:r", "user grant-role root root", "user add api:a", "put a 1", "auth enable"];
@@ -33,12 +33,12 @@ test("status reports a user that was denied a compaction, until its advice has b
   expect((await ctl("status --user api:a")).out).toContain("has denied a compaction, and");
   const { out } = await ctl("status --user root:r");
   expect(out).toContain("has denied a compaction to the user api");
-  await ctl(`${/`(user grant-role.*?)`/.exec(out)![1]} --user root:r`);
-  expect((await ctl("compaction 2 --user api:a")).code).toBe(0);
+  expect(out).not.toContain("grant-role");
+  await ctl("user delete api --user root:r");
   expect((await ctl("status --user root:r")).out).not.toContain("denied");
 });
 
-test.each(["", "read", "write"])(
+test.each(["", "read", "write", "readwrite"])(
   "status reports a compactor with the permission %j for its key",
   async (permission) => {
     await using cluster = await started();
@@ -47,6 +47,7 @@ test.each(["", "read", "write"])(
       ...["user add root:r", "user grant-role root root", "user add api:a", "role add api", "user grant-role api api"],
       "role grant-permission api readwrite --prefix /registry/",
       ...permission === "" ? [] : [`role grant-permission api ${permission} compact_rev_key`],
+      "user add tenant:t",
       "auth enable",
     ];
     for (const line of setUp) expect((await ctl(line)).code).toBe(0);
@@ -58,10 +59,15 @@ test.each(["", "read", "write"])(
     try {
       await expect(write("other")).rejects.toThrow("permission denied");
       expect((await ctl("status --user root:r")).out).not.toContain("denied");
-      await expect(write("compact_rev_key")).rejects.toThrow("permission denied");
+      if (permission === "readwrite") {
+        await write("compact_rev_key");
+        expect((await ctl("compaction 2 --user api:a")).error).toContain("permission denied");
+      } else await expect(write("compact_rev_key")).rejects.toThrow("permission denied");
+      expect((await ctl("compaction 1 --user tenant:t")).error).toContain("permission denied");
       const { out } = await ctl("status --user root:r");
       expect(out).toContain("has denied a compaction to the user api");
       await ctl(`${/`(user grant-role.*?)`/.exec(out)![1]} --user root:r`);
+      expect((await ctl("status --user root:r")).out).not.toMatch(/user api|grant-role/);
       await write("compact_rev_key");
       expect((await ctl("compaction 2 --user api:a")).code).toBe(0);
       await write("compact_rev_key");
@@ -97,4 +103,18 @@ test("rollback --only-missing brings back deleted keys, keeps later writes, and 
   expect(await state()).toBe("a=old,b=new,c=old,d=new");
   await ctl(`rollback --undo ${JSON.parse(out).planFile} --yes`);
   expect(await state()).toBe("b=new,d=new");
+});
+
+test("doctor does not take one manual compaction for a compactor, but recognizes that of Kubernetes", async () => {
+  await using cluster = await started();
+  const { ctl, etcd } = cluster;
+  const verdict = async () => {
+    const { findings } = JSON.parse((await ctl("doctor -w json")).out);
+    return findings.find(({ about }: { about: string }) => about === "history")?.code;
+  };
+  await etcd.put("a", "1");
+  await ctl("compaction 2");
+  expect(await verdict()).toBe("COMPACTION_UNCONFIRMED");
+  await etcd.put("compact_rev_key", "2");
+  expect(await verdict()).toBe("COMPACTED_BY_KUBERNETES");
 });

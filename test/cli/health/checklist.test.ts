@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
 import { conditionOf } from "../../../src/base/conditions/condition.ts";
-import { compactionCondition, mainThreadCondition } from "../../../src/cli/health/checklist.ts";
-import { screenOf, styleOf } from "../../../src/cli/overview/mod.ts";
+import { backupCondition, compactionCondition, mainThreadCondition } from "../../../src/cli/health/checklist.ts";
+import { backupOf } from "../../../src/cli/health/measure.ts";
+import { screenOf, styleOf, type Survey } from "../../../src/cli/overview/mod.ts";
+import { findingsOf } from "../../../src/cluster/membership/mod.ts";
 
 function surveyOf(versions: (string | null)[], rest: object = {}, conditions: object[] = []) {
   const members = versions.map((keelsonVersion, i) => ({
@@ -30,6 +32,22 @@ test("status has one line on the backup in every state", () => {
   expect(screen(THREE)).toContain("Backup: unknown");
 });
 
+test.each([
+  ["lag_seconds 2, failing 0", [], "BACKUP_RESTORABLE"],
+  ["lag_seconds 12, failing 1", [], "BACKUP_FAILING"],
+  ["lag_seconds 320, failing 1", [], "BACKUP_LATE"],
+  ["lag_seconds 2, failing 0", [conditionOf("BACKUP_UPKEEP_FAILING")], "BACKUP_UPKEEP_FAILING"],
+  ["lag_seconds 2", [], "BACKUP_UNCHECKED"],
+  ["", [], "BACKUP_UNCHECKED"],
+])("doctor has one verdict on a backup with the metrics %j (case %#)", (metrics, conditions, code) => {
+  const page = ["restorable_timestamp_seconds 1", ...metrics.split(", ")].map((line) => `keelson_backup_${line}\n`);
+  const backup = { restorable_ms: 1000n, lag_ms: 0n, verified_ms: 0n };
+  const seen: Survey = surveyOf(["0.11.0"], { backup }, conditions);
+  const survey = { ...seen, members: [{ ...seen.members[0], measured: backupOf(page.join("")) }] };
+  const findings = findingsOf(survey);
+  expect([...findings, backupCondition(survey, findings)].flatMap((one) => one?.code ?? [])).toEqual([code as never]);
+});
+
 test("status counts the members of a migration", () => {
   expect(screen(["0.11.0", null, null])).toContain("1 of 3 members migrated; still on etcd: m2, m3");
   for (const versions of [THREE, [null, null, null]]) expect(screen(versions)).not.toContain("migrated");
@@ -55,11 +73,23 @@ test("a member that is short of disk space gets one remedy, which is not more me
 
 test.each([
   ["keelson_quota_auto_compaction 1", "COMPACTED_BY_MEMBERS"],
-  [`etcd_debugging_mvcc_db_compaction_last ${Math.floor(Date.now() / 1000) - 240}`, "COMPACTED_BY_OTHERS"],
-  ["etcd_debugging_mvcc_db_compaction_last 1000", "COMPACTION_ABSENT"],
+  ["keelson_quota_auto_compaction 0", "COMPACTION_ABSENT"],
   ["", undefined],
 ])("doctor judges the compaction by the metrics %j", (page, code) => {
-  expect(compactionCondition(surveyOf(THREE), ["", page, ""])?.code).toBe(code as never);
+  expect(compactionCondition(surveyOf(THREE), ["", page, ""], { compactRevision: 0 })?.code).toBe(code as never);
+});
+
+test.each([
+  [{ compactRevision: 30, agedRevision: 10, compactorRevision: 35 }, "COMPACTED_BY_KUBERNETES"],
+  [{ compactRevision: 30, agedRevision: 30, compactorRevision: 35 }, "COMPACTION_OVERDUE"],
+  [{ compactRevision: 30, agedRevision: 10, compactorRevision: 5 }, "COMPACTION_UNCONFIRMED"],
+  [{ compactRevision: 30, agedRevision: 0, compactorRevision: 0 }, "COMPACTION_UNCONFIRMED"],
+  [{ compactRevision: 30, compactorRevision: 35 }, "COMPACTION_UNCONFIRMED"],
+  [{ compactRevision: 0, agedRevision: 0, compactorRevision: 35 }, "COMPACTION_ABSENT"],
+  [{}, "COMPACTION_UNCONFIRMED"],
+])("doctor judges the history %j, whatever the gauge of the last compaction says", (history, code) => {
+  const page = `etcd_debugging_mvcc_db_compaction_last ${Math.floor(Date.now() / 1000)}`;
+  expect(compactionCondition(surveyOf(THREE), [page, page, page], history)?.code).toBe(code as never);
 });
 
 test.each([
@@ -70,7 +100,7 @@ test.each([
   [[0, 0, 0], "COMPACTION_ABSENT"],
 ])("doctor judges the retentions %j, of which only the first, the leader's, has an effect", (retentions, code) => {
   const pages = retentions.map((one) => one === undefined ? "etcd" : `keelson_retention_auto_compaction ${one}`);
-  expect(compactionCondition(surveyOf(THREE), pages)?.code).toBe(code as never);
+  expect(compactionCondition(surveyOf(THREE), pages, { compactRevision: 0 })?.code).toBe(code as never);
 });
 
 test.each([
