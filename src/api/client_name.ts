@@ -6,5 +6,9 @@ import type { Call } from "../transport/rpc/call/mod.ts";
 /** Returns the client for which `keelson top` counts a call: its user, or else its address. */
 export function clientOf({ peer }: Call, caller: Caller): Subject {
   const user = clientNameOf(caller);
-  return user === "" ? `${SubjectKind.ADDRESS}${clientAddress(peer)}` : `${SubjectKind.USER}${latin1(utf8(user))}`;
+  return user === "" ? `${SubjectKind.ADDRESS}${clientAddress(peer)}` : userSubject(user);
+}
+
+export function userSubject(name: string): Subject {
+  return `${SubjectKind.USER}${latin1(utf8(name))}`;
 }

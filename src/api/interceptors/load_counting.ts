@@ -2,8 +2,10 @@
 
 import { attempt } from "../../base/errors/attempt.ts";
 import { WIRE_BYTES, wireTag } from "../../base/varint.ts";
+import { Auth } from "../../gen/etcdserverpb/auth_pb.ts";
 import { KV, RangeRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../gen/etcdserverpb/maintenance_pb.ts";
+import { Inspect } from "../../gen/keelson/v1/inspect_pb.ts";
 import {
   type Caller,
   type Figures,
@@ -23,7 +25,7 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
-import { clientOf } from "../client_name.ts";
+import { clientOf, userSubject } from "../client_name.ts";
 import type { EitherCall, ServiceMethod } from "../service.ts";
 
 /** A request of this size is sampled with the lists. */
@@ -31,29 +33,36 @@ const LARGE_REQUEST_SIZE = 16 * 1024;
 /** The most keys of one transaction among which its load is divided. */
 const KEYS_MAX = 8;
 const RANGE_PATH = pathOf(KV.method.range);
+const LOGIN_PATH = pathOf(Auth.method.authenticate);
+const TOP_PATH = pathOf(Inspect.method.top);
 const RANGE_END_TAG = wireTag(RangeRequestSchema.field.rangeEnd.number, WIRE_BYTES);
 /** The streams that send the result of one request, whose bytes are counted. */
 const RESULT_STREAM_PATHS = [pathOf(KV.method.rangeStream), pathOf(Maintenance.method.snapshot)];
 
 export function withLoadCounting(methods: readonly ServiceMethod[], meter: LoadMeter): ServiceMethod[] {
   return methods.map((method): ServiceMethod => {
+    // The viewers' own calls and health probes would appear as load on an idle member.
+    if (method.effect === "none" || method.path === TOP_PATH) return method;
     if (method.kind === "bidi_streaming" && method.effect === "renewal") {
       const handle = (call: EitherCall, request: Uint8Array, caller: Caller) =>
         method.handle(new CountedRenewals(call as StreamCall, meter, caller), request, caller);
       return { ...method, handle };
     }
     const isRange = method.path === RANGE_PATH;
+    const isLogin = method.path === LOGIN_PATH;
     const isResultStream = RESULT_STREAM_PATHS.includes(method.path);
     const handleCounted = (call: EitherCall, request: Uint8Array, caller: Caller, weight: number) => {
-      const sample = new CallSample(meter, clientOf(call, caller), keysOf(method, request), weight);
-      sample.count({ [isWrite(method, request) ? "writes" : "reads"]: 1, bytes: request.length });
+      const sampleOf = (client: Subject) => new CallSample(meter, client, keysOf(method, request), weight);
+      const ofCaller = sampleOf(clientOf(call, caller));
+      const sample = isLogin ? loginSample(ofCaller, sampleOf(loginUserOf(method, request)), request.length) : ofCaller;
+      if (!isLogin) sample.count({ [isWrite(method, request) ? "writes" : "reads"]: 1, bytes: request.length });
       try {
         const handled = method.kind === "unary"
           ? method.handle(new CountedUnaryCall(call, sample), request, caller)
           : method.handle(isResultStream ? new CountedStreamCall(call, sample) : call, request, caller);
-        return handled?.catch((reason) => sample.rethrow(reason));
+        return handled?.catch((reason) => rethrow(sample, reason));
       } catch (reason) {
-        return sample.rethrow(reason);
+        return rethrow(sample, reason);
       }
     };
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
@@ -87,8 +96,29 @@ function keysOf({ audit, kind }: ServiceMethod, request: Uint8Array): Subject[] 
   return [...subjects];
 }
 
+function loginUserOf({ audit }: ServiceMethod, request: Uint8Array): Subject {
+  return userSubject(String(attempt(() => audit?.(request), RpcError)?.about?.user ?? ""));
+}
+
+interface Sample {
+  count(figures: Partial<Figures>): void;
+}
+
+/** A login changes no data, so it is a read. It counts when it ends, since only its success proves the user's name. */
+function loginSample(ofCaller: Sample, ofUser: Sample, requestSize: number): Sample {
+  return {
+    count: ({ bytes = 0, refusals = 0 }) =>
+      (refusals > 0 ? ofCaller : ofUser).count({ reads: 1, bytes: requestSize + bytes, refusals }),
+  };
+}
+
+function rethrow(sample: Sample, reason: unknown): never {
+  sample.count({ refusals: 1 });
+  throw reason;
+}
+
 /** One call that stands for `weight` calls. What happens to it counts in the measurement that runs at that time. */
-class CallSample {
+class CallSample implements Sample {
   readonly #meter: LoadMeter;
   readonly #client: Subject;
   readonly #keys: readonly Subject[];
@@ -104,17 +134,12 @@ class CallSample {
   count(figures: Partial<Figures>): void {
     this.#meter.window?.count(this.#client, this.#keys, { ...noFigures(), ...figures }, this.#weight);
   }
-
-  rethrow(reason: unknown): never {
-    this.count({ refusals: 1 });
-    throw reason;
-  }
 }
 
 class CountedUnaryCall extends ForwardedUnaryCall {
-  readonly #sample: CallSample;
+  readonly #sample: Sample;
 
-  constructor(call: UnaryCall, sample: CallSample) {
+  constructor(call: UnaryCall, sample: Sample) {
     super(call);
     this.#sample = sample;
   }
@@ -136,9 +161,9 @@ class CountedUnaryCall extends ForwardedUnaryCall {
 }
 
 class CountedStreamCall extends ForwardedStreamCall {
-  readonly #sample: CallSample;
+  readonly #sample: Sample;
 
-  constructor(call: StreamCall, sample: CallSample) {
+  constructor(call: StreamCall, sample: Sample) {
     super(call);
     this.#sample = sample;
   }

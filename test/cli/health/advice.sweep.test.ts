@@ -2,7 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { KV } from "../../../src/client/messages/mod.ts";
+import { Auth, KV } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { startServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
@@ -103,6 +103,29 @@ test("rollback --only-missing brings back deleted keys, keeps later writes, and 
   expect(await state()).toBe("a=old,b=new,c=old,d=new");
   await ctl(`rollback --undo ${JSON.parse(out).planFile} --yes`);
   expect(await state()).toBe("b=new,d=new");
+});
+
+test("top shows nothing on an idle member, even with several viewers", async () => {
+  await using cluster = await started();
+  const views = await Promise.all([1, 2, 3].map(() => cluster.ctl("top -w json")));
+  expect(views.map(({ out }) => JSON.parse(out).clients)).toEqual([[], [], []]);
+});
+
+test("top counts a login as a read of its user, and a failed one for its address", async () => {
+  await using cluster = await started();
+  const { ctl, etcd } = cluster;
+  for (const line of ["user add root:r", "user grant-role root root", "user add app:a", "auth enable"]) await ctl(line);
+  let view: string | undefined;
+  const viewing = ctl("top -w json --user root:r").then(({ out }) => view = out);
+  while (view === undefined) {
+    await etcd.call(Auth.authenticate, { name: "app", password: "a" });
+    await expect(etcd.call(Auth.authenticate, { name: "stranger", password: "a" })).rejects.toThrow();
+  }
+  const clients: Record<string, string | number>[] = JSON.parse(await viewing).clients;
+  const rows = clients.map((
+    one,
+  ) => [one.name, one.readsPerSecond !== 0, one.writesPerSecond, one.refusalsPerSecond !== 0]);
+  expect(rows.sort()).toEqual([["127.0.0.1", true, 0, true], ["app", true, 0, false]]);
 });
 
 test("doctor does not take one manual compaction for a compactor, but recognizes that of Kubernetes", async () => {
