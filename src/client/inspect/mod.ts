@@ -21,5 +21,5 @@ export {
 } from "./decode_value.ts";
 export { keysText, type Reader, readLease } from "./leases.ts";
 export { LOAD_KINDS, LOAD_TITLES, loadCells, loadName, loadScope } from "./load_text.ts";
-export { lockNamesOf, type QueueEntry, readQueue } from "./lock_queue.ts";
+export { lockNamesOf, type QueueEntry, readLock, readQueue, searchedText, unlessDenied } from "./lock_queue.ts";
 export { differenceOf, type Line, withContext } from "./value_difference.ts";

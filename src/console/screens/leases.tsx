@@ -1,6 +1,14 @@
 import { leaseIdOf } from "../../base/text/scalars.ts";
 import { Inspect, Lease, type ListedLease, type ListLeasesResponse } from "../../client/messages/mod.ts";
-import { keysText, lockNamesOf, type QueueEntry, type Reader, readLease, readQueue } from "../../client/inspect/mod.ts";
+import {
+  keysText,
+  lockNamesOf,
+  type QueueEntry,
+  type Reader,
+  readLease,
+  readLock,
+  searchedText,
+} from "../../client/inspect/mod.ts";
 import { prefixRange } from "../../client/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { singleSpan } from "../../base/key_spans.ts";
@@ -252,8 +260,8 @@ function QueueList({ page, chosen, after }: ListProps) {
 }
 
 function QueueView({ name, leases }: { readonly name: string; readonly leases: readonly ListedLease[] }) {
-  const { value: queue, problem } = useLoaded((signal) => readQueue(readerOf(signal), keyBytes(name)), [], REFRESH_MS);
-  const { entries = [], keyCount = 0 } = queue ?? {};
+  const { value: queue, problem } = useLoaded((signal) => readLock(readerOf(signal), keyBytes(name)), [], REFRESH_MS);
+  const { entries = [], keyCount = 0, leasedKey } = queue ?? {};
   const ttls = new Map(leases.map((lease) => [lease.id, Number(lease.ttl)]));
   return (
     <>
@@ -264,7 +272,15 @@ function QueueView({ name, leases }: { readonly name: string; readonly leases: r
       {keyCount > entries.length && (
         <p>Only the oldest {count(entries.length)} of {counted(keyCount, "key")} were read.</p>
       )}
-      {queue !== undefined && entries[0]?.role !== "holder" && <p>This lock is not held.</p>}
+      {leasedKey !== undefined && (
+        <p>
+          Held as a single key by the lease{" "}
+          <a class="mono" href={href("leases", { lease: id(leasedKey.lease) })}>{id(leasedKey.lease)}</a>.
+        </p>
+      )}
+      {queue !== undefined && leasedKey === undefined && entries[0]?.role !== "holder" && (
+        <p>{entries.length === 0 ? searchedText(keyBytes(name), queue) : "This lock is not held."}</p>
+      )}
       {entries.length > 0 && (
         <Table label="Queue" titles={["Position", "Lease", "Value"]} heads={<th class="number">TTL</th>}>
           {entries.map(({ kv, role }, index) => (

@@ -4,6 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
+import { readLock, searchedText } from "../../../src/client/inspect/mod.ts";
 import { KV, Lease } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { startServer } from "../../http/support.ts";
@@ -75,6 +76,17 @@ test("locks names the holder and the waiters, and no holder behind an older key"
   expect(await json("locks", "app")).toMatchObject([{ role: "blocker", lease: null, value: null }, { role: "waiter" }]);
   expect(await json("locks", "free")).toEqual([]);
   expect((await ctl("locks", "--limit=1")).error).toContain("There are 4 locks");
+});
+
+test("locks finds a lock that is one leased key, and says where it has looked for one that is free", async () => {
+  await etcd.call(Lease.grant, { ID: 0x66n, TTL: 600n });
+  await etcd.put("nightly", "", { lease: 0x66n });
+  expect(await json("locks", "nightly")).toMatchObject([{ role: "holder", key: "nightly", lease: "0000000000000066" }]);
+  await etcd.call(Lease.revoke, { ID: 0x66n });
+  await etcd.put("nightly", "no lease");
+  expect(await json("locks", "nightly")).toEqual([]);
+  const lock = await readLock((method, request) => etcd.call(method, request), utf8("nightly"));
+  expect(searchedText(utf8("nightly"), lock)).toContain("no key under nightly/, and no leased key nightly.");
 });
 
 test("leases shows the TTL and the keys", async () => {

@@ -128,6 +128,21 @@ test("top counts a login as a read of its user, and a failed one for its address
   expect(rows.sort()).toEqual([["127.0.0.1", true, 0, true], ["app", true, 0, false]]);
 });
 
+test("space opens the folders that take nearly everything, but not one of many small keys", async () => {
+  await using cluster = await started();
+  const { ctl, etcd } = cluster;
+  const namesOf = async (line: string) =>
+    JSON.parse((await ctl(`${line} -w json`)).out).items.map(({ name }: { name: string }) => name);
+  await etcd.put("compact_rev_key", "1");
+  await etcd.put("/registry/pods/a/p", "x".repeat(3000));
+  await etcd.put("/registry/nodes/n", "x".repeat(2000));
+  expect(await namesOf("space")).toEqual(["/registry/pods/", "/registry/nodes/", "compact_rev_key"]);
+  expect(await namesOf("space /")).toEqual(["/registry/"]);
+  expect(JSON.parse((await ctl("space -w json")).out)).toMatchObject({ total: { keys: 3 }, otherBytes: 0 });
+  for (let i = 0; i < 10; i++) await etcd.put(`/registry/pods/b/${i}`, "x".repeat(10_000));
+  expect(await namesOf("space --limit 3")).toEqual(["/registry/pods/b/", "/registry/pods/a/", "/registry/nodes/"]);
+});
+
 test("doctor does not take one manual compaction for a compactor, but recognizes that of Kubernetes", async () => {
   await using cluster = await started();
   const { ctl, etcd } = cluster;

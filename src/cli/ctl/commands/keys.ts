@@ -217,7 +217,8 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
   completes: ["key"],
   summary: "Shows what fills the quota, the largest first",
   description: "Shows how much of the quota the keys and folders below a prefix take, the largest first: their\n" +
-    "current values, and their history, which a compaction frees. Deleted keys are included.",
+    "current values, and their history, which a compaction frees. Deleted keys are included. Without a prefix, a\n" +
+    "folder that takes nearly all the space is replaced by its contents.",
   examples: ["space", "space /registry/", "space --recursive --limit 5"],
   flags: [{ name: "limit", kind: "uint64", defaultValue: 20n, usage: "number of rows, at most 1000" }, {
     name: "recursive",
@@ -234,7 +235,8 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
   completes: [],
   summary: "Shows who holds locks and elections, and who waits",
   description: "Lists the locks and elections. With a name, shows its queue: the holder, the waiters, and any other\n" +
-    "key under that name, since later clients wait for such a key too.",
+    "key under that name, since later clients wait for such a key too. A leased key with exactly that name, which\n" +
+    "some libraries use as a lock, is shown as a holder, but is not in the list of all locks.",
   examples: ["locks", "locks nightly"],
   flags: [{ name: "limit", kind: "uint64", defaultValue: 100n, usage: "maximum number of rows (0: all)" }],
   run: async (invocation) => (await import("../inspect/locks.ts")).locks(invocation),

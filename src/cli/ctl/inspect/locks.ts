@@ -3,9 +3,16 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { rawBytes } from "../../../base/text/raw_text.ts";
-import { lockNamesOf, type QueueEntry, type Reader, readQueue } from "../../../client/inspect/mod.ts";
+import {
+  lockNamesOf,
+  type QueueEntry,
+  type Reader,
+  readLock,
+  readQueue,
+  searchedText,
+  unlessDenied,
+} from "../../../client/inspect/mod.ts";
 import { Lease } from "../../../client/messages/mod.ts";
-import { EtcdError } from "../../../client/mod.ts";
 import { badArguments, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { leaseIdText } from "../../../terminal/output/mod.ts";
 import { listLeases, ttlText } from "./leases.ts";
@@ -16,6 +23,8 @@ const STATES = { holder: "holds", waiter: "waits", blocker: "blocks" } as const;
 /** The number of locks whose oldest key is read at the same time. */
 const CONCURRENT_READS_MAX = 32;
 const BLOCKED_NOTE = "Clients wait for every older key under the lock's name. Give the lock a name of its own.\n";
+const NONE_LISTED_NOTE = "No key that you may read has the form NAME/LEASE_ID, as the locks of etcd's clients do.\n" +
+  "Other libraries lock a single leased key; `locks NAME` and `leases` show those.\n";
 
 export async function locks(invocation: Invocation): Promise<void> {
   const { arguments: args } = invocation;
@@ -61,7 +70,7 @@ async function showAll(invocation: Invocation): Promise<void> {
     console.error("A lease has more locks than are listed here; `leases ID` shows its keys.\n");
   }
   if (names.length > shown.length) console.error(`There are ${names.length} locks; --limit 0 shows all.\n`);
-  else if (names.length === 0 && console.isOutputTerminal) console.error("No lock that you may read is held.\n");
+  else if (names.length === 0 && console.isOutputTerminal) console.error(NONE_LISTED_NOTE);
 }
 
 /** Returns undefined if the lock was released meanwhile, or if the user may read only some keys under its name. */
@@ -73,9 +82,13 @@ async function showQueue(invocation: Invocation, name: Uint8Array): Promise<void
   const { console } = invocation;
   const session = await openListing(invocation);
   const read = readerOf(session);
-  const { entries, keyCount } = await session.checked(readQueue(read, name, Number(invocation.flags.integer("limit"))));
+  const lock = await session.checked(readLock(read, name, Number(invocation.flags.integer("limit"))));
+  const { entries, keyCount, leasedKey } = lock;
+  const shown: readonly QueueEntry[] = leasedKey === undefined
+    ? entries
+    : [{ kv: leasedKey, role: "holder" }, ...entries];
   const json = [];
-  for (const { kv, role } of entries) {
+  for (const { kv, role } of shown) {
     const lease = kv.lease === 0n
       ? undefined
       : await session.checked(unlessDenied(read(Lease.timeToLive, { ID: kv.lease })));
@@ -98,14 +111,5 @@ async function showQueue(invocation: Invocation, name: Uint8Array): Promise<void
   showTitled(session, console, json, ["state", "lease", "ttl", "key", "value"], rows);
   if (keyCount > entries.length) console.error(`There are ${keyCount} keys; --limit 0 shows all.\n`);
   if (entries.some(({ role }) => role === "blocker")) console.error(BLOCKED_NOTE);
-  if (entries.length === 0 && console.isOutputTerminal) console.error("This lock is not held.\n");
-}
-
-async function unlessDenied<T>(call: Promise<T>): Promise<T | undefined> {
-  try {
-    return await call;
-  } catch (error) {
-    if (error instanceof EtcdError && error.reason === "PERMISSION_DENIED") return undefined;
-    throw error;
-  }
+  if (shown.length === 0 && console.isOutputTerminal) console.error(`${searchedText(name, lock)}\n`);
 }
