@@ -2,7 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { builtCheckoutOf, LAST_RELEASE } from "../drill/site/programs.ts";
+import { builtCheckoutOf } from "../drill/site/programs.ts";
+import { LAST_RELEASE } from "../runner/last_release.ts";
 import { etcdCommand, type Server } from "../interop/process.ts";
 import { executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";

@@ -2,7 +2,7 @@
 
 import { mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
-import { LAST_RELEASE } from "../drill/site/programs.ts";
+import { LAST_RELEASE } from "../runner/last_release.ts";
 import { CACHE_ROOT, installOnce, PROJECT_DIRECTORY } from "../runner/cache.ts";
 import { runSetup } from "../runner/requirement.ts";
 

@@ -4,10 +4,8 @@ import { isAbsolute, join } from "node:path";
 import { programPath } from "../../interop/tools.ts";
 import type { Mount } from "../../robustness/pods/pod.ts";
 import { installOnce } from "../../runner/cache.ts";
+import { LAST_RELEASE } from "../../runner/last_release.ts";
 import { CACHE_ROOT, PROJECT_DIRECTORY, runSetup } from "../../runner/mod.ts";
-
-/** The commit of the last release. It is the only earlier release that any test builds. */
-export const LAST_RELEASE = "d0cffffb";
 
 const BUN = `node_modules/@oven/bun-linux-${process.arch.replace("arm64", "aarch64")}/bin/bun`;
 

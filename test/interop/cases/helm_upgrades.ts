@@ -1,7 +1,8 @@
 /** The chart's pre-upgrade check under Helm and as Argo CD runs it, and the upgrade from the last release. */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
-import { builtCheckoutOf, LAST_RELEASE } from "../../drill/site/programs.ts";
+import { builtCheckoutOf } from "../../drill/site/programs.ts";
+import { LAST_RELEASE } from "../../runner/last_release.ts";
 import type { Case } from "../context.ts";
 import { CHART, CORE, JOBS, NAME, NAMESPACE, TIER_REASON } from "../helm/release.ts";
 import { POD_NEEDS, Worker } from "../helm/worker.ts";

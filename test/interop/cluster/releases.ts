@@ -1,6 +1,7 @@
 /** The executable of the last release. As one of the `needs` of a case, it is built before any case runs. */
 import { join } from "node:path";
-import { builtCheckoutOf, LAST_RELEASE } from "../../drill/site/programs.ts";
+import { builtCheckoutOf } from "../../drill/site/programs.ts";
+import { LAST_RELEASE } from "../../runner/last_release.ts";
 import type { InstalledProgram } from "../../runner/mod.ts";
 
 export const RELEASE: InstalledProgram = {
