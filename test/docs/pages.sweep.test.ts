@@ -14,6 +14,7 @@ const PAGES = [
   "docs/http.md",
   "docs/protocols.md",
   "docs/maintenance.md",
+  "docs/capacity.md",
   "docs/configuration.md",
 ];
 

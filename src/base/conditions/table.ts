@@ -575,7 +575,6 @@ export const LOST_VALUE_ADVICE =
 const PROBE = "p99 fsync latency is {p99Ms} ({sampleCount} samples)";
 const MEMORY_NEED =
   "needs up to {neededBytes} of memory for {dataBytes} of data[, and {neededAtQuotaBytes} at its quota of {quotaBytes}]; its limit is {limitBytes}";
-const REWRITE_NEED = "has {freeBytes} free; a rewrite of the database or a received snapshot needs up to {neededBytes}";
 const TAKEOVER_NEED = "needs {neededBytes} of {resource} under Keelson; there are {availableBytes}";
 const MAIN_THREAD = "has a main thread that is {percent} % busy ({averagePercent} % since its start)";
 const NOT_COMPACTED = "is not compacted automatically by any Keelson member";
@@ -588,6 +587,7 @@ export const DOCTOR_ROWS = {
   CLUSTER_IMPAIRED: ["warning", "{summary}"],
   CLUSTER_UNREACHED: ["problem", "{problem}"],
   CERTIFICATE_INVALID: ["problem", "is not a certificate", "pass a PEM file"],
+  DISK_SUFFICES: ["fine", "needs {neededBytes} of disk space beside its WAL; it has {availableBytes}"],
   MEMORY_SUFFICES: ["fine", MEMORY_NEED],
   MEMORY_TOO_SMALL: [
     "warning",
@@ -659,8 +659,12 @@ export const DOCTOR_ROWS = {
   VOLUME_VOLATILE: ["warning", "is on tmpfs: its data is lost on reboot", "choose another with --data-dir"],
   VOLUME_REMOTE: ["warning", "is on {fileSystem}: members need a local disk", "choose another with --data-dir"],
   VOLUME_LOW: ["warning", "has only {freeBytes} free", "free up space: a member cannot store puts on a full disk"],
-  REWRITE_FITS: ["fine", REWRITE_NEED],
-  REWRITE_TOO_LARGE: ["warning", REWRITE_NEED, "free up space, or enlarge the volume"],
+  REWRITE_FITS: ["fine", "has {freeBytes} free, enough for a rewrite of the database or a received snapshot"],
+  REWRITE_TOO_LARGE: [
+    "warning",
+    "has {freeBytes} free; a rewrite of the database or a received snapshot needs up to {neededBytes}",
+    "free up space, or enlarge the volume",
+  ],
   TAKEOVER_FITS: ["fine", TAKEOVER_NEED],
   TAKEOVER_LACKS_MEMORY: ["warning", TAKEOVER_NEED, "compact it first, or raise the memory limit"],
   TAKEOVER_LACKS_SPACE: ["warning", TAKEOVER_NEED, "compact it first, or enlarge the volume"],

@@ -15,7 +15,13 @@ import { complete } from "./overview.ts";
 import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
 import { measure, withPage } from "./measure.ts";
 import { readRetainedHistory } from "./retained_history.ts";
-import { etcdQuotaConditions, memoryConditions, rewriteConditions, takeoverConditions } from "./sizing.ts";
+import {
+  diskSizeCondition,
+  etcdQuotaConditions,
+  memoryConditions,
+  rewriteConditions,
+  takeoverConditions,
+} from "./sizing.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
 /** The time over which the load of a main thread is measured. */
@@ -84,6 +90,7 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
           severity: "warning" as const,
         })),
         ...memoryConditions(pages[i]),
+        diskSizeCondition(pages[i]),
         ...etcdQuotaConditions(pages[i]),
         mainThreads[i],
       ])

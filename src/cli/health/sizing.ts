@@ -1,5 +1,5 @@
 /**
- * Checks what a member needs: memory by the formula of docs/sizing.md, and free disk space to rewrite its database.
+ * Checks that a member has the memory and the disk space that docs/sizing.md asks for.
  */
 
 import { statfsSync, statSync } from "node:fs";
@@ -38,6 +38,14 @@ export function memoryConditions(page: string): Condition[] {
   // requests it.
   const isCacheLarge = cacheBytes > limitBytes * VALUE_CACHE_WARNING_RATIO && cacheBytes !== Infinity;
   return [condition("MEMORY_SUFFICES", facts), ...isCacheLarge ? [condition("CACHE_TOO_LARGE", { cacheBytes })] : []];
+}
+
+/** States the disk space that a member needs, if it has that much. Otherwise the member itself reports DISK_LOW. */
+export function diskSizeCondition(page: string): Condition | undefined {
+  const neededBytes = metricOf(page, "keelson_disk_needed_bytes");
+  const availableBytes = metricOf(page, "keelson_disk_capacity_bytes");
+  if (!(Number.isFinite(availableBytes) && neededBytes <= availableBytes)) return undefined;
+  return condition("DISK_SUFFICES", { neededBytes, availableBytes });
 }
 
 function frontCountOf(page: string): number {

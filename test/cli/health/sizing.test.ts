@@ -2,7 +2,12 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { etcdQuotaConditions, memoryConditions, rewriteConditions } from "../../../src/cli/health/sizing.ts";
+import {
+  diskSizeCondition,
+  etcdQuotaConditions,
+  memoryConditions,
+  rewriteConditions,
+} from "../../../src/cli/health/sizing.ts";
 import { LINUX } from "../../runner/requirement.ts";
 import { testWith } from "../../runner/test_with.ts";
 
@@ -37,6 +42,13 @@ test("it warns of a cache that exceeds half of the memory before any data fills 
     { severity: "fine" },
     { severity: "warning", text: "has a value cache of 3.0 GB, more than half of its memory limit" },
   ]);
+});
+
+test("it states the disk space that the member itself demands, and leaves a shortage to the member's warning", () => {
+  const textAt = (capacity: string) =>
+    diskSizeCondition(`keelson_disk_needed_bytes 2.3e+09\nkeelson_disk_capacity_bytes ${capacity}\n`)?.text;
+  expect(textAt("9e+09")).toBe("needs 2.3 GB of disk space beside its WAL; it has 9.0 GB");
+  expect([textAt("2e+09"), textAt("+Inf"), diskSizeCondition("")]).toEqual([undefined, undefined, undefined]);
 });
 
 testWith([LINUX], "it warns if a rewrite may not fit on the disk", () => {
