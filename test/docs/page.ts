@@ -28,6 +28,7 @@ import { join } from "node:path";
 import { SLIPS } from "../../src/terminal/command_line/mod.ts";
 import { checkoutOf, type Version } from "../compatibility/checkout.ts";
 import { pageOf } from "../compatibility/manual.ts";
+import { freePorts } from "../harness/free_ports.ts";
 import { builtExecutable } from "../runner/executable.ts";
 
 const CLUSTER_LINK = "[start three members](clustering.md#three-members-with-etcds-flags)";
@@ -38,6 +39,8 @@ export interface PageOptions {
   /** The ports that replace 2379 and 2380. */
   readonly clientPort: number;
   readonly peerPort: number;
+  /** Texts of the page that this machine needs otherwise, such as host names and paths, with what stands for each. */
+  readonly replacements?: Readonly<Record<string, string>>;
   /** What `keelson` runs. Default: the built executable. */
   readonly command?: string;
   /** Where etcd's own programs are that the page calls, by their names. */
@@ -66,6 +69,17 @@ export function sectionOf(text: string, title: string): string {
   return text.split(/^(?=## )/m).find((section) => section.startsWith(`## ${title}\n`)) ?? "";
 }
 
+export function withReplacements(text: string, replacements: Readonly<Record<string, string>>): string {
+  return Object.entries(replacements).reduce((result, [from, to]) => result.replaceAll(from, to), text);
+}
+
+/** Returns free ports for a page. With --cluster-peers, the client port is the one below the peer port. */
+export async function clusterPorts(): Promise<Pick<PageOptions, "clientPort" | "peerPort">> {
+  let [clientPort, peerPort] = await freePorts(2) as [number, number];
+  while (peerPort !== clientPort + 1) [clientPort, peerPort] = [peerPort, (await freePorts(1))[0]!];
+  return { clientPort, peerPort };
+}
+
 function fencedBlocks(text: string): { language: string; code: string }[] {
   return [...text.matchAll(/^```(\w+)\n(.*?)^```$/gms)].map(([, language, code]) => ({
     language: language!,
@@ -76,15 +90,16 @@ function fencedBlocks(text: string): { language: string; code: string }[] {
 /** Returns the versions of a page that a test must run: today's, and the last release's if its script differs. */
 export function versionsOf(page: string): Version[] {
   const scriptOf = (version: Version) => JSON.stringify(readPage(textOf(page, version)));
-  const isNew = !existsSync(join(checkoutOf("released"), page));
-  return isNew || scriptOf("released") === scriptOf("current") ? ["current"] : ["current", "released"];
+  const hadCommands = existsSync(join(checkoutOf("released"), page)) &&
+    readPage(textOf(page, "released")).commands.length > 0;
+  return hadCommands && scriptOf("released") !== scriptOf("current") ? ["current", "released"] : ["current"];
 }
 
 /** Throws, with all that was printed, where a command fails or prints something else than the page says. */
 export async function runPage(page: string, options: PageOptions): Promise<void> {
   const { version = "current" } = options;
   const label = `${page} (${version})`;
-  const text = withPorts(textOf(page, version), options);
+  const text = withReplacements(withPorts(textOf(page, version), options), options.replacements ?? {});
   const { commands, output } = readPage(
     options.skippedSection ? text.replace(sectionOf(text, options.skippedSection), "") : text,
     options.blockCount,

@@ -17,6 +17,9 @@ const texts = new Map([...ALL, ALERTS].map((page) => [page, readFileSync(page, "
 
 /** Flags of other programs that examples call, of our tests, and one that the manual says does not exist. */
 const FOREIGN_FLAGS = [
+  ...["etcd-servers", "etcd-cafile", "etcd-certfile", "etcd-keyfile", "bind-address", "advertise-address"],
+  ...["secure-port", "cert-dir", "endpoint-reconciler-type", "token-auth-file", "service-account-issuer"],
+  ...["service-account-key-file", "service-account-signing-key-file", "now", "json"],
   "lease-grant-timeout",
   "pid",
   "package",

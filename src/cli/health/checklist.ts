@@ -1,4 +1,4 @@
-/** Checks a cluster against the production checklist of docs/clustering.md. */
+/** Checks a cluster for what docs/production.md sets up. */
 
 import { type Condition, condition, conditionOf, find } from "../../base/conditions/condition.ts";
 import { nameOf } from "../../cluster/membership/mod.ts";
