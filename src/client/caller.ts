@@ -16,7 +16,7 @@ import {
   isOutcomeUnknown,
   isTransient,
 } from "./error.ts";
-import { Login, type LoginOptions } from "./login.ts";
+import { Login, type LoginOptions, TokenOutage } from "./login/mod.ts";
 import { MessageQueue } from "./message_queue.ts";
 import { KEELSON_V1_WATCH_CHANGE } from "./messages/gen/paths/mod.ts";
 import {
@@ -28,7 +28,6 @@ import {
   WatchChangeRequest,
   WatchChangeResponse,
 } from "./messages/mod.ts";
-import { TokenOutage } from "./token_outage.ts";
 import { callUnary, type Headers, randomKey, REQUIRES_LEADER, type Transport } from "./transport.ts";
 import { pause, sourcesOf, unlessAborted } from "./waiting.ts";
 import { Watches } from "./watchers/mod.ts";

@@ -112,7 +112,7 @@ export {
 export { isOutcomeUnknown } from "./error.ts";
 export { type EntryList, type ListOptions, type ReadOptions, type WriteOptions } from "./key_values.ts";
 export { grant, type Lease, renew } from "./lease.ts";
-export { isTokenError } from "./login.ts";
+export { isTokenError } from "./login/mod.ts";
 export {
   Candidacy,
   type ClientElection,

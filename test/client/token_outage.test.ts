@@ -191,3 +191,50 @@ test.each([
   await pass(500);
   expect(loop.text).toBe(refusal.message);
 });
+
+const hanging = () => new Promise<string>(() => {});
+
+test("a watch and a request continue after one call of the function that never settles", async () => {
+  const loop = await begin();
+  source = () => (source = healthy, hanging());
+  member.expire();
+  const request = stateOf(caller.call(KV.range, RANGE));
+  await pass(14_000);
+  expect([request.text, callCount]).toEqual(["waits", 2]);
+  await pass(2000);
+  expect([request.text, loop.text, member.streams.size, callCount]).toEqual(["done", "waits", 1, 3]);
+});
+
+test("a slow call still counts, although the function refuses other calls meanwhile", async () => {
+  await begin();
+  source = () => (source = throwing, new Promise((resolve) => setTimeout(() => resolve(member.valid), 50_000)));
+  member.expire();
+  const request = stateOf(caller.call(KV.range, RANGE));
+  await pass(51_000);
+  expect([request.text, member.streams.size, callCount]).toEqual(["done", 1, 4]);
+});
+
+test.each([["token", () => "first"], ["error", throwing]])("the late %s of a call changes nothing", async (_, late) => {
+  await begin();
+  source = () => (source = healthy, new Promise((resolve) => setTimeout(resolve, 20_000)).then(late));
+  member.expire();
+  await pass(21_000);
+  const request = stateOf(caller.call(KV.range, RANGE));
+  await pass(200);
+  expect([request.text, callCount]).toEqual(["done", 3]);
+});
+
+test("a call that hangs is repeated only while a request waits", async () => {
+  [member, source, callCount] = [new Member(), hanging, 0];
+  caller = new Caller([member], { token: () => (callCount++, source()) });
+  const abort = new AbortController();
+  stateOf(caller.call(KV.range, RANGE, { signal: abort.signal }));
+  await pass(1000);
+  abort.abort();
+  await pass(60_000);
+  expect([callCount, jest.getTimerCount()]).toEqual([1, 0]);
+  source = healthy;
+  const request = stateOf(caller.call(KV.range, RANGE));
+  await pass(200);
+  expect([request.text, callCount]).toEqual(["done", 2]);
+});

@@ -1,5 +1,5 @@
 import { cancellationOf } from "../error.ts";
-import { isTokenError } from "../login.ts";
+import { isTokenError } from "../login/mod.ts";
 import type { WatchResponse } from "../messages/mod.ts";
 import type { Watcher } from "./watcher.ts";
 

@@ -5,7 +5,7 @@
 
 import type { Endpoints } from "../failover/mod.ts";
 import { abortError } from "../error.ts";
-import type { Login } from "../login.ts";
+import type { Login } from "../login/mod.ts";
 import type { Init, WatchCreateRequest } from "../messages/mod.ts";
 import { listen } from "../waiting.ts";
 import { type GroupParent, WatchGroup } from "./watch_group.ts";

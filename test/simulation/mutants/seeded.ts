@@ -323,8 +323,8 @@ const IN_PROGRAMS: readonly [name: string, ...Replacement][] = [
     "isRepeatable ? patienceMs",
     "isRepeatable && !turn ? patienceMs",
   ],
-  ["keep-a-login-at-a-silent-member", "client/login", "undefined, patienceMs)", "undefined, undefined, true)"],
-  ["end-handles-at-a-failed-token", "client/token_outage", "this.#countedMs < OUTAGE_MS_MAX", "false"],
+  ["keep-a-login-at-a-silent-member", "client/login/login", "undefined, patienceMs)", "undefined, undefined, true)"],
+  ["end-handles-at-a-failed-token", "client/login/token_outage", "this.#countedMs < OUTAGE_MS_MAX", "false"],
   ["observe-without-the-leader", "observe_state", "serializable: !isFirst", "serializable: true"],
   ["connect-again-too-late", "failover/connection_rows", "=== 0 ? ELECTION_MS", "=== 0 ? 4 * ELECTION_MS"],
 ];

@@ -1,12 +1,12 @@
 /** Manages the client's auth token, and gets a new one when a server refuses the old one. */
 
-import { wrongType } from "./arguments.ts";
-import { type Endpoints, probe } from "./failover/mod.ts";
-import { EtcdError, isMomentary } from "./error.ts";
-import { ETCDSERVERPB_AUTH_AUTHENTICATE } from "./messages/gen/paths/mod.ts";
-import { AuthenticateRequest, AuthenticateResponse } from "./messages/mod.ts";
-import { callUnary, type Headers } from "./transport.ts";
-import { pause, unlessAborted } from "./waiting.ts";
+import { type Endpoints, probe } from "../failover/mod.ts";
+import { EtcdError, isMomentary } from "../error.ts";
+import { ETCDSERVERPB_AUTH_AUTHENTICATE } from "../messages/gen/paths/mod.ts";
+import { AuthenticateRequest, AuthenticateResponse } from "../messages/mod.ts";
+import { TokenFunction } from "./token_function.ts";
+import { callUnary, type Headers } from "../transport.ts";
+import { pause, unlessAborted } from "../waiting.ts";
 
 export interface LoginOptions {
   /** The user name. The client logs in with it and `password`, and again when its token has expired. */
@@ -15,7 +15,8 @@ export interface LoginOptions {
   /**
    * An auth token, instead of user and password. A function is called for the first token, and again when a server
    * refuses the token. If it throws or returns a refused token, a request fails, while a running watch or observer
-   * retries for a minute.
+   * retries for a minute. If it has not settled after 15 s, it is called again at growing intervals while a request
+   * waits, and the first token counts.
    */
   readonly token?: string | (() => string | Promise<string>);
   /** Gets the token of each login with `password`. A page stores it, and passes it as `token` after a reload. */
@@ -46,6 +47,8 @@ export class Login {
   token = "";
   #headers: Headers = [];
   #isDue: boolean;
+  readonly #function: TokenFunction | undefined;
+  /** The login with a password that is in progress. */
   #running: Promise<void> | undefined;
   /** The errors that report an exception or an invalid result of the token function. */
   readonly #failures = new WeakSet<object>();
@@ -58,7 +61,14 @@ export class Login {
     this.#endpoints = endpoints;
     this.#options = options;
     if (typeof options.token === "string") this.#use(options.token);
-    this.#isDue = this.#hasPassword || typeof options.token === "function";
+    if (typeof options.token === "function") {
+      const use = (token: string): void => {
+        this.#use(token);
+        this.#isDue = false;
+      };
+      this.#function = new TokenFunction(options.token, use, (error) => this.#failureOf(error));
+    }
+    this.#isDue = this.#hasPassword || this.#function !== undefined;
   }
 
   /** Sets the token. Throws a TypeError for an invalid one, because the error from `fetch` would reveal the token. */
@@ -87,29 +97,21 @@ export class Login {
     signal: AbortSignal | undefined,
     timeoutMs: number = this.#endpoints.connectTimeoutMs,
   ): Promise<Headers> {
-    if (this.#isDue) {
+    if (this.#isDue && this.#function !== undefined) {
+      await this.#function.renew(signal, this.#endpoints.closed);
+    } else if (this.#isDue) {
       // All waiting calls share one login, which continues even if one of them is canceled.
-      const { token } = this.#options;
-      this.#running ??= (typeof token === "function" ? this.#ask(token) : this.#run(timeoutMs)).finally(() =>
-        this.#running = undefined
-      );
+      this.#running ??= this.#run(timeoutMs).finally(() => this.#running = undefined);
       await unlessAborted(this.#running, signal, this.#endpoints.closed);
     }
     return this.#headers;
   }
 
-  async #ask(source: () => string | Promise<string>): Promise<void> {
-    try {
-      const token = await source();
-      if (typeof token !== "string" || token === "") throw wrongType("its result", "a string that is not empty", token);
-      this.#use(token);
-    } catch (error) {
-      const text = `the token function failed: ${(error as Error)?.message}`;
-      const failure = new EtcdError("UNAUTHENTICATED", text, { cause: error });
-      this.#failures.add(failure);
-      throw failure;
-    }
-    this.#isDue = false;
+  #failureOf(error: unknown): EtcdError {
+    const text = `the token function failed: ${(error as Error)?.message}`;
+    const failure = new EtcdError("UNAUTHENTICATED", text, { cause: error });
+    this.#failures.add(failure);
+    return failure;
   }
 
   async #run(timeoutMs: number): Promise<void> {
@@ -144,7 +146,7 @@ export class Login {
     if (!isTokenError(error)) return false;
     // While users are being changed, etcd may refuse a client that authenticates by certificate. Such a client has no
     // token to renew, and simply retries.
-    const hasFunction = typeof this.#options.token === "function";
+    const hasFunction = this.#function !== undefined;
     if (!hasFunction && !this.#hasPassword) return error.reason === OLD_REVISION && this.token === "";
     // Skip the login if another call has caused one meanwhile, even if that has returned the same token.
     if (this.#headers === shown) this.#isDue = true;
@@ -154,7 +156,7 @@ export class Login {
   /** Whether the token function has failed, or a server has refused its token. A write may wrap the first error. */
   blamesFunction(error: EtcdError): boolean {
     const hasFailed = this.#failures.has(error) || this.#failures.has(error.cause as object);
-    return hasFailed || (typeof this.#options.token === "function" && isTokenError(error));
+    return hasFailed || (this.#function !== undefined && isTokenError(error));
   }
 
   /**

@@ -3,8 +3,8 @@
  * while. That is normal after a machine's sleep, when the network or the sign-in library is not ready yet.
  */
 
-import { Backoff } from "../base/time/backoff.ts";
-import type { EtcdError } from "./error.ts";
+import { Backoff } from "../../base/time/backoff.ts";
+import type { EtcdError } from "../error.ts";
 import type { Login } from "./login.ts";
 
 /** A handle fails after this time without a valid token, because a program may sign out by making its function throw. */
