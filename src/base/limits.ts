@@ -21,6 +21,8 @@ export const HTTP_HEADER_TIMEOUT_MS = 5 * 60 * 1000;
 export const SNAPSHOT_BLOCK_SIZE = 256 * 1024;
 /** Bytes per read in tools that work on files. */
 export const FILE_READ_SIZE = 1024 * 1024;
+/** Maximum size of a key in the database file. Frozen: it is bbolt's limit. */
+export const BOLT_KEY_SIZE_MAX = 32768;
 /** Maximum size of the user name in a console login; the server log truncates longer names of other logins. */
 export const LOGIN_NAME_SIZE_MAX = 1024;
 /** The most attempts of a call that is safe to retry (etcd's value). */

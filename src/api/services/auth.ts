@@ -97,8 +97,9 @@ export const authService = implement(Auth, contextOf, {
     effect: "write",
     audit: aboutUser,
     async handle(request, context) {
+      const user = storable(request);
       const hashedPassword = request.options?.noPassword ? "" : await hashPassword(request, context);
-      return addUser({ ...storable(request), password: "", hashedPassword }, context);
+      return addUser({ ...user, password: "", hashedPassword }, context);
     },
   },
   userGet: {

@@ -5,7 +5,7 @@
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
-import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { BOLT_KEY_SIZE_MAX, JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { RevisionCursor } from "../../state/mvcc/mod.ts";
 import { BUCKETS, captureState, KeyBucket, LeaseRows, otherBuckets } from "../database/mod.ts";
 import { jobOf, type Steps } from "../../base/steps.ts";
@@ -32,7 +32,6 @@ export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Common, 
 
 /** Values are hashed in pieces of this size. */
 const PIECE_SIZE = 64 * 1024;
-const KEY_SIZE_MAX = 32768;
 
 /**
  * Returns the checksum as an unsigned 32-bit number. `reads` says whether it yields ("waiting") or blocks while values
@@ -47,7 +46,7 @@ export function* hashState(parts: HashedState, reads: "waiting" | "blocking" = "
   while (!leases.prepare(JOB_STEP_BUDGET)) yield;
   const keys = KeyBucket.whole(store, state);
   const sources = [keys, ...otherBuckets(state, leases, state.compactRevision)];
-  const scratch = new Uint8Array(Math.max(PIECE_SIZE, KEY_SIZE_MAX));
+  const scratch = new Uint8Array(Math.max(PIECE_SIZE, BOLT_KEY_SIZE_MAX));
   let crc = 0;
   let left = JOB_STEP_BUDGET;
   try {

@@ -8,6 +8,7 @@
  * Fields stand in this order; what is zero or empty is left out, but options are there even when empty. Only users
  * added by etcd 3.3 or before have none. Up to etcd 3.6 a name may be any bytes, which `raw_text.ts` preserves.
  */
+import { BOLT_KEY_SIZE_MAX } from "../../base/limits.ts";
 import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { WireReader, WireWriter } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";
@@ -23,8 +24,8 @@ import {
 } from "../../gen/fields/authpb.ts";
 import type { Permission } from "./permission.ts";
 
-/** The name of a user or role is a key of the database file, and bbolt's keys have at most this many bytes. */
-export const NAME_SIZE_MAX = 32768;
+/** The name of a user or role is a key of the database file. */
+export const NAME_SIZE_MAX: number = BOLT_KEY_SIZE_MAX;
 
 true satisfies Handles<typeof UserField, "name" | "password" | "roles" | "options">;
 true satisfies Handles<typeof UserAddOptionsField, "noPassword">;

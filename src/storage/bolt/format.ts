@@ -44,7 +44,6 @@ export const BUCKET_ELEMENT_FLAG = 1;
 export const PAGE_SIZE = 4096;
 export const PAGE_SIZE_MIN = 512;
 export const PAGE_SIZE_MAX = 65536;
-export const KEY_SIZE_MAX = 32768;
 export const FIRST_PAGE = 2;
 
 const MAGIC = 0xed0cdaed;

@@ -3,8 +3,8 @@
  * blocks the thread: this is for tools, not for a member.
  */
 
+import { BOLT_KEY_SIZE_MAX } from "../../base/limits.ts";
 import type { Walk } from "./bucket.ts";
-import { KEY_SIZE_MAX } from "./format.ts";
 import type { RowCursor } from "./rows.ts";
 
 /** A cursor over the rows of a bucket in a bbolt file. It skips nested buckets. Throws BoltError and DiskError. */
@@ -26,7 +26,7 @@ export class StoredRows implements RowCursor {
       for (; this.#leftCount === 0; this.#leftCount = node.count) if (!walk.nextNow()) return false;
       const element = node.count - this.#leftCount--;
       walk.element(element);
-      if (node.keySize > KEY_SIZE_MAX) throw node.error(`the key of element ${element} has ${node.keySize} bytes`);
+      if (node.keySize > BOLT_KEY_SIZE_MAX) throw node.error(`the key of element ${element} has ${node.keySize} bytes`);
     } while (node.isBucket);
     this.keySize = node.keySize;
     this.valueSize = node.valueSize;

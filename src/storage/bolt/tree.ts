@@ -6,6 +6,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { BOLT_KEY_SIZE_MAX } from "../../base/limits.ts";
 import { copyBytes } from "../../base/memory/native_bytes.ts";
 import { compareRanges, EMPTY_BYTES } from "../../base/bytes.ts";
 import { BOLT_NODE_SIZE_MAX } from "./limits.ts";
@@ -14,7 +15,6 @@ import {
   BRANCH_FLAG,
   BUCKET_HEADER_SIZE,
   ELEMENT_SIZE,
-  KEY_SIZE_MAX,
   LEAF_FLAG,
   PAGE_HEADER_SIZE,
   viewOf,
@@ -134,7 +134,7 @@ export class Tree implements BranchWriter {
         return true;
       }
       const { keySize, valueSize } = cursor;
-      assert(keySize > 0 && keySize <= KEY_SIZE_MAX, "a key has 1 to 32768 bytes");
+      assert(keySize > 0 && keySize <= BOLT_KEY_SIZE_MAX, "a key has 1 to 32768 bytes");
       const size = ELEMENT_SIZE + keySize + valueSize;
       assert(PAGE_HEADER_SIZE + size <= BOLT_NODE_SIZE_MAX, "a row is not larger than what can be read");
       if (this.#count > 0 && !this.#hasRoom(size)) this.#closeLeaf();
