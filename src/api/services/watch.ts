@@ -27,7 +27,6 @@ import {
   type StateFacade,
   subjectOfKeys,
   type TenantWatchers,
-  tokenOf,
   type WatchCreateRequest,
   watcherCost,
   type WatchOwner,
@@ -283,9 +282,7 @@ class WatchSession implements WatchOwner {
     if (request.startRevision <= 0) this.#resumesUntilMs = 0;
     if (hasRoom) this.#counted += cost;
     else this.#call.budget.noteRefusal?.();
-    let denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
-    // The token of a stream that began while authentication was disabled has been ignored. etcd finds it invalid.
-    if (denied === "user_empty" && !this.#caller.refusal && tokenOf(this.#call) !== "") denied = "invalid_auth_token";
+    const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
     // The request gets no response, so the client repeats it on its next stream. It would take a refusal as final.
     if (this.#endingSinceMs !== undefined || openCredentials.hasTokenEnded(this.#call)) return this.#endWithToken();
     if (denied === "invalid_auth_token") this.#endForNewToken();

@@ -41,6 +41,8 @@ export class Callers {
   readonly #setupTokens: SetupTokens;
   readonly #people: People;
   readonly #guests: Readonly<Record<GuestUse, Caller>>;
+  /** The caller of a call that began with a token while authentication was disabled. etcd later finds it invalid. */
+  readonly #ignored: Caller;
 
   constructor(parts: CallersParts, setupTokens: SetupTokens) {
     this.#parts = parts;
@@ -50,9 +52,13 @@ export class Callers {
     const proof = guestRole === undefined ? "none" : "guest";
     const other = new UnidentifiedCaller(parts, proof, "user_empty");
     this.#guests = { reader: new UnidentifiedCaller(parts, proof, "user_empty", guestRole), setup: other, other };
+    this.#ignored = {
+      ...ANONYMOUS,
+      identify: () => parts.replica.keyspace.auth.isEnabled ? "invalid_auth_token" : NO_USER,
+    };
   }
 
-  /** Identifies a caller, at no cost while auth is disabled. Returns a promise if verification has to wait. */
+  /** Identifies a caller. Returns a promise if verification has to wait. */
   callerOf(call: Credentials, use: GuestUse): Caller | Promise<Caller | CallerError> {
     if (!this.#parts.replica.keyspace.auth.isEnabled) return this.#whileDisabled(call, use);
     const shown = shownToken(call);
@@ -67,7 +73,9 @@ export class Callers {
   /** While authentication is disabled, any token but a setup token proves nothing, and is ignored as in etcd. */
   #whileDisabled(call: Credentials, use: GuestUse): Caller {
     const { access, replica } = this.#parts;
-    if (!confinesCallers(access, replica.keyspace.auth, replica.membership)) return ANONYMOUS;
+    if (!confinesCallers(access, replica.keyspace.auth, replica.membership)) {
+      return tokenOf(call) === "" ? ANONYMOUS : this.#ignored;
+    }
     if (use === "setup" && this.#maySetUp(call)) return ANONYMOUS;
     const certified = this.#certified(call);
     return certified?.credential === ROOT || certified?.refusal !== undefined ? certified : this.#guests[use];
