@@ -55,7 +55,12 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
   const endpoints = discovered.length > 0 ? discovered : readList(flags.strings("endpoints"));
   // If the secret is given by the flag --secret-file, it overrides a client certificate from the environment. If it is
   // given by its variable, any client certificate takes precedence.
-  const given = await readTls(flags, isRoot, endpoints, console);
+  const given = await readTls(
+    flags,
+    { ignoresCertificate: isRoot, hasOtherCas: secretFile !== "" },
+    endpoints,
+    console,
+  );
   const tls = secretFile === "" ? given : await secretTls(secretFile, given, warningsOf(console));
   const hasTls = tls !== undefined || endpoints.some((endpoint) => speaksTls(endpoint));
   if (hasTls && tls?.ca === undefined && !flags.boolean("insecure-skip-tls-verify")) await trustThisMachine();
@@ -140,7 +145,7 @@ export function warningsOf(console: Console): Pick<Logger, "warn"> {
 /** Returns undefined if no flag asks for TLS. */
 async function readTls(
   flags: FlagValues,
-  ignoresCertificate: boolean,
+  { ignoresCertificate, hasOtherCas }: { ignoresCertificate: boolean; hasOtherCas: boolean },
   endpoints: readonly string[],
   console: Console,
 ): Promise<TlsSettings | undefined> {
@@ -152,7 +157,12 @@ async function readTls(
   // SRV records could name any host, so the server's certificate must be valid for the discovery domain itself.
   const serverName = flags.boolean("insecure-discovery") ? "" : flags.string("discovery-srv");
   if (certificateFile + keyFile + caFile + serverName === "" && flags.boolean("insecure-transport")) return undefined;
-  const paths = { certificateFile, keyFile, caFile: flags.boolean("insecure-skip-tls-verify") ? "" : caFile };
+  const paths = {
+    certificateFile,
+    keyFile,
+    caFile: flags.boolean("insecure-skip-tls-verify") ? "" : caFile,
+    hasOtherCas,
+  };
   return Object.assign(await tlsOf(paths, endpoints, warningsOf(console)), { serverName: serverName || undefined });
 }
 

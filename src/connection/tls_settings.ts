@@ -2,6 +2,7 @@
 
 import type { Logger } from "../io/log.ts";
 import { badArguments } from "../terminal/command_line/mod.ts";
+import type { ClientPaths } from "../transport/tls/mod.ts";
 import { speaksTls } from "./endpoint.ts";
 
 export interface TlsSettings {
@@ -24,7 +25,7 @@ export interface TlsSettings {
  * do not copy it. Rejects with a CommandError, but ignores invalid contents if none of the `endpoints` uses TLS.
  */
 export async function tlsOf(
-  paths: { readonly certificateFile: string; readonly keyFile: string; readonly caFile: string },
+  paths: ClientPaths,
   endpoints: readonly string[],
   log: Pick<Logger, "warn">,
 ): Promise<TlsSettings> {

@@ -57,3 +57,18 @@ test.each([
   expect(code).not.toBe(0);
   expect(error).toContain(message);
 });
+
+test("the file of --cacert may be empty only beside a secret", async () => {
+  writeFileSync(path("empty.crt"), "");
+  const get = [
+    "get",
+    "a",
+    `--cacert=${path("empty.crt")}`,
+    `--endpoints=unixs://${path("none")}`,
+    "--dial-timeout=50ms",
+  ];
+  expect((await runTool(get, { program: "keelson" })).error).toContain(`no CA certificate in ${path("empty.crt")}`);
+  const { error } = await keelson(...get);
+  expect(error).toContain(path("none"));
+  expect(error).not.toContain("empty.crt");
+});

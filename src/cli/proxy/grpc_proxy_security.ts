@@ -69,7 +69,7 @@ export interface MemberSecurity {
 export function memberSecurity(flags: FlagValues, log: ProcessLogger): MemberSecurity {
   const skipsVerification = flags.boolean("insecure-skip-tls-verify");
   const [certificateFile, keyFile, caFile] = ["cert", "key", "cacert"].map((name) => flags.string(name));
-  const files = { certificateFile, keyFile, caFile };
+  const files = { certificateFile, keyFile, caFile: skipsVerification ? "" : caFile, isLenient: true };
   const security = new Security({ ...NOTHING, ...files, isSelfSigned: skipsVerification }, log, "peer");
   if (skipsVerification) {
     log.warn(

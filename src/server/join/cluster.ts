@@ -45,7 +45,7 @@ export async function prepareReach(settings: JoinSettings, log: Logger): Promise
   const { secretFile, caFile } = settings;
   const derived = secretFile === "" ? undefined : await secretTls(
     secretFile,
-    await tlsOf({ caFile, certificateFile: "", keyFile: "" }, settings.endpoints, log),
+    await tlsOf({ caFile, certificateFile: "", keyFile: "", hasOtherCas: true }, settings.endpoints, log),
     log,
   );
   return (endpoints) => {

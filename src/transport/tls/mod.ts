@@ -10,9 +10,9 @@
  * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
  *
  * Read: security; verification (name_constraints, host_names), which checks chains by Go's rules; certificate_policy;
- * certified_streams; pem_files, client_files, expiry, client_certificates, system_cas, cipher_suites. The parsers are certificate,
- * chain_certificate and revocation_list. For generated certificates: certificate_writer, self_signed, secret, derived_ca, secret_credentials,
- * public_certificate.
+ * certified_streams; pem_files, pem_reading, client_files, expiry, client_certificates, system_cas, cipher_suites. The
+ * parsers are certificate, chain_certificate and revocation_list. For generated certificates: certificate_writer,
+ * self_signed, secret, derived_ca, secret_credentials, public_certificate.
  *
  * Differences from etcd:
  * - A revoked certificate is refused with a TLS alert; etcd only closes the connection.
@@ -30,7 +30,7 @@
 
 export { type Certificate, namesUser, readCertificate } from "./certificate.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
-export { watchClientFiles } from "./client_files.ts";
+export { type ClientPaths, watchClientFiles } from "./client_files.ts";
 export { type CertificateUse, clientCertificateCondition } from "./client_certificates.ts";
 export { bundleExpiry, byLastCa, type Expiry } from "./expiry.ts";
 export { type RefusedHandshake, Security, type SecurityOptions } from "./security.ts";

@@ -5,6 +5,7 @@ import { createSecureContext, type SecureContextOptions } from "node:tls";
 import { attempt } from "../../base/errors/attempt.ts";
 import type { Logger } from "../../io/log.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
+import { type PemReading, STRICT } from "./pem_reading.ts";
 import { type OnBroken, WatchedFiles } from "../../io/watched/mod.ts";
 
 export interface KeyPair {
@@ -31,14 +32,15 @@ export function watchKeyPair(
   certificatePath: string,
   keyPath: string,
   onBroken: OnBroken,
+  reading: PemReading = STRICT,
 ): WatchedFiles<KeyPair> | undefined {
   if ((certificatePath === "") !== (keyPath === "")) {
     throw new Error(`KeyFile and CertFile must both be present[key: ${keyPath}, cert: ${certificatePath}]`);
   }
   if (certificatePath === "") return undefined;
   return new WatchedFiles([certificatePath, keyPath], ([certificateFile, keyFile]) => {
-    const certificate = textOf(certificateFile);
-    const key = textOf(keyFile);
+    const certificate = reading.chain(textOf(certificateFile));
+    const key = reading.key(textOf(keyFile));
     const [first] = certificatesIn(certificate);
     if (first === undefined) {
       throw new PemError(`tls: failed to find any PEM data in certificate input (${certificatePath})`);
@@ -58,26 +60,21 @@ export interface CaBundle {
   readonly certificates: readonly Certificate[];
 }
 
-/**
- * Returns undefined if the path is empty. Throws if the file cannot be used. A damaged certificate is skipped if
- * `isLenient` is set, and otherwise makes the whole file unusable.
- */
-export function watchCaBundle(path: string, onBroken: OnBroken, isLenient = false): WatchedFiles<CaBundle> | undefined {
+/** Returns undefined if the path is empty. Throws if the file cannot be used. */
+export function watchCaBundle(
+  path: string,
+  onBroken: OnBroken,
+  { reading = STRICT, mayBeEmpty = false }: { reading?: PemReading; mayBeEmpty?: boolean } = {},
+): WatchedFiles<CaBundle> | undefined {
   if (path === "") return undefined;
   return new WatchedFiles([path], ([file]) => {
-    const bundle = isLenient ? intactCertificates(textOf(file)) : textOf(file);
+    const bundle = reading.bundle(textOf(file));
     const certificates = attempt(() => certificatesIn(bundle).map(readCertificate));
     if (certificates === undefined) throw new PemError(`a certificate in ${path} is damaged`);
-    if (certificates.length === 0) throw new PemError(`no CA certificate in ${path}`);
-    checkUsable({ ca: bundle }, path);
+    if (certificates.length > 0) checkUsable({ ca: bundle }, path);
+    else if (!mayBeEmpty) throw new PemError(`no CA certificate in ${path}`);
     return { bundle, certificates };
   }, onBroken);
-}
-
-/** Encodes the undamaged certificates of a PEM text again, since the runtime refuses some layouts, such as indents. */
-function intactCertificates(text: string): string {
-  const blocks = text.split(/(?=-----BEGIN )/).filter((block) => attempt(() => commonNamesIn(block))?.length === 1);
-  return blocks.flatMap(certificatesIn).map((der) => attempt(() => new X509Certificate(der).toString()) ?? "").join("");
 }
 
 /**

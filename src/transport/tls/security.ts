@@ -29,6 +29,7 @@ import {
   watchCaBundle,
   watchKeyPair,
 } from "./pem_files.ts";
+import { LENIENT, STRICT } from "./pem_reading.ts";
 import { getsPublicCertificate, publicNameConditions } from "./public_certificate.ts";
 import { readRevocationList } from "./revocation_list.ts";
 import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
@@ -57,6 +58,8 @@ export interface SecurityOptions {
    * Default: the system's CAs.
    */
   readonly caFile: string;
+  /** Whether the files are read as leniently as etcdctl reads them. Default: false. */
+  readonly isLenient?: boolean;
   readonly requiresCertificate: boolean;
   readonly revocationFile: string;
   /** The other side's certificate must have one of these common names or host names. At most one list may be set. */
@@ -147,14 +150,15 @@ export class Security {
       check: (certificates, usage, trust) => this.#checkAgain(certificates, usage, trust),
     });
     const onBroken = warningOfBroken(log);
-    this.#server = watchKeyPair(certificateFile, keyFile, onBroken);
+    const reading = options.isLenient ? LENIENT : STRICT;
+    this.#server = watchKeyPair(certificateFile, keyFile, onBroken, reading);
     if ((clientCertificateFile === "") !== (clientKeyFile === "")) {
       throw new Error(
         "ClientKeyFile and ClientCertFile must both be present or both absent: " +
           `key: ${clientKeyFile}, cert: ${clientCertificateFile}]`,
       );
     }
-    this.#client = watchKeyPair(clientCertificateFile, clientKeyFile, onBroken) ?? this.#server;
+    this.#client = watchKeyPair(clientCertificateFile, clientKeyFile, onBroken, reading) ?? this.#server;
     if (commonNames.length > 0 && hostNames.length > 0) {
       throw new Error(
         `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${
@@ -162,7 +166,7 @@ export class Security {
         })`,
       );
     }
-    this.#caBundle = watchCaBundle(caFile, onBroken);
+    this.#caBundle = watchCaBundle(caFile, onBroken, { reading });
     if (revocationFile !== "") {
       this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), onBroken);
     }

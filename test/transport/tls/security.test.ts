@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, unlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -214,6 +215,43 @@ describe("files that change", () => {
     ) {
       expect(filesOf(layout).ca?.trim()).toBe(certificate.trim());
     }
+  });
+
+  /** etcdctl accepts each of these layouts, for a CA, a certificate and a key. */
+  const cut = `${server.certificate.slice(0, 200)}\n`;
+  const LAYOUTS: [string, (text: string) => string][] = [
+    ["a PEM header", (text) => text.replace("-----\n", "-----\nComment: by hand\n\n")],
+    ["CRLF", (text) => text.replaceAll("\n", "\r\n")],
+    ["a NUL before it", (text) => `\0\n${text}`],
+    ["a cut block before it", (text) => `${cut}${text}`],
+    ["a cut block after it", (text) => `${text}\n${cut}`],
+    ["a damaged block after it", (text) => `${text}\n${cut}!\n-----END CERTIFICATE-----\n`],
+  ];
+
+  function expectToRead(ca: string, certificate: string, key: string): void {
+    for (const [name, text] of Object.entries({ ca, certificate, key })) writeFileSync(path(name), text);
+    const paths = { caFile: path("ca"), certificateFile: path("certificate"), keyFile: path("key") };
+    const files = watchClientFiles(paths, log);
+    expect([files.ca?.trim(), files.cert?.trim()]).toEqual([authority.certificate.trim(), alice.certificate.trim()]);
+    expect(new X509Certificate(alice.certificate).checkPrivateKey(createPrivateKey(files.key!))).toBe(true);
+    expect(open({ ...paths, isLenient: true }).commonName).toBe("alice");
+  }
+
+  test.each(LAYOUTS)("a client reads files with %s", (_, layout) => {
+    expectToRead(layout(authority.certificate), layout(alice.certificate), layout(alice.key));
+  });
+
+  test("a client relies neither on the label of a CA nor on that of a key", () => {
+    const sec1 = createPrivateKey(alice.key).export({ format: "pem", type: "sec1" }).toString();
+    const ca = authority.certificate.replaceAll("CERTIFICATE", "X509 CERTIFICATE");
+    expectToRead(ca, alice.certificate, sec1.replaceAll("EC PRIVATE", "PRIVATE"));
+    expectToRead(ca, alice.certificate, alice.key.replaceAll("PRIVATE KEY", "RSA PRIVATE KEY"));
+  });
+
+  test("a client does not trust a CA to which OpenSSL has appended settings of trust", () => {
+    const body = Uint8Array.of(...derOf(server), 0x30, 0).toBase64();
+    writeFileSync(path("ca"), `-----BEGIN TRUSTED CERTIFICATE-----\n${body}\n-----END TRUSTED CERTIFICATE-----\n`);
+    expect(() => watchClientFiles({ certificateFile: "", keyFile: "", caFile: path("ca") }, log)).toThrow("no CA");
   });
 });
 
