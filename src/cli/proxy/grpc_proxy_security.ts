@@ -80,23 +80,9 @@ export function memberSecurity(flags: FlagValues, log: ProcessLogger): MemberSec
   // Members treat the common name as a user name, so all clients of the proxy would act as that user.
   const name = security.commonName;
   if (name !== "") throw new Error(`cert has non empty Common Name (${name}): ${certificateFile}`);
-  const client = security.client();
   return {
     security,
-    options: {
-      get ca() {
-        return client.settings().caBundle;
-      },
-      get cert() {
-        return client.settings().certificate;
-      },
-      get key() {
-        return client.settings().key;
-      },
-      skipsVerification,
-      verify: (certificates, host) =>
-        client.settings().verify!({ certificates, host, usage: "server", isTrustedByRuntime: false }),
-    },
+    options: Object.assign(security.clientFiles(), { skipsVerification }),
     isAsked: skipsVerification || certificateFile !== "" || caFile !== "",
   };
 }

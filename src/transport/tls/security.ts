@@ -19,6 +19,7 @@ import { checkAddress, checkChain, quoted } from "./certificate_policy.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { CertifiedStreams, type Trust } from "./certified_streams.ts";
 import { ClientCertificates } from "./client_certificates.ts";
+import { type ClientFiles, clientFilesOf } from "./client_files.ts";
 import { bundleExpiry, type Expiry, pairExpiry } from "./expiry.ts";
 import { hostMismatch } from "./host_names.ts";
 import {
@@ -237,6 +238,11 @@ export class Security {
       admit: (security) => void this.#check(security),
       opened: (stream) => this.#streams.add(stream, "server"),
     };
+  }
+
+  /** Like `client`, but for the gRPC client, and without what is derived from a secret. */
+  clientFiles(): ClientFiles {
+    return clientFilesOf(this.#client, this.#caBundle, () => this.options.isSelfSigned ? undefined : this.#ofSystem());
   }
 
   /** The common name of this side's client certificate. It is empty if there is no name or no certificate. */
