@@ -6,6 +6,7 @@
  */
 
 import { readFileSync } from "node:fs";
+import { loaderStart } from "./io/system/loader/mod.ts";
 
 /**
  * The runtime's options for servers. Variables that the operator has set take precedence. Bun refuses to start on an
@@ -148,13 +149,14 @@ function readOrEmpty(path: string): string {
 function restart(options: Readonly<Record<string, string>>): void {
   const added = Object.keys(options).filter((name) => process.env[name] === undefined);
   const environment = { ...options, ...process.env, [MARK]: [MARK, ...added].join(",") } as NodeJS.ProcessEnv;
-  const program = Bun.isStandaloneExecutable ? [] : [...process.execArgv, Bun.main];
+  const program = loaderStart()?.words ??
+    (Bun.isStandaloneExecutable ? [process.argv0] : [process.argv0, ...process.execArgv, Bun.main]);
   // Do not restart if an argument or setting contains U+FFFD, which may stand for bytes that are not UTF-8. The restart
   // would lose the original bytes, which cli/raw_arguments.ts needs to see.
   const settings = Object.entries(process.env).filter(([name]) => /^(?:ETCD|KEELSON)_/.test(name)).flat();
   if ([...process.argv.slice(2), ...settings].some((text) => text?.includes("\ufffd"))) return;
   try {
-    process.execve?.(process.execPath, [process.argv0, ...program, ...process.argv.slice(2)], environment);
+    process.execve?.(process.execPath, [...program, ...process.argv.slice(2)], environment);
   } catch {
     // The executable was replaced or removed since this process began.
   }

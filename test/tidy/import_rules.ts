@@ -62,7 +62,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
     isAtEdge: true,
   },
   "io/system/clock": { imports: ["base", "io"], isAtEdge: true },
-  "io/system": { imports: ["base", "io", "io/system/clock"], packages: "any", isAtEdge: true },
+  "io/system/loader": { imports: ["base"], isAtEdge: true },
+  "io/system": { imports: ["base", "io", "io/system/clock", "io/system/loader"], packages: "any", isAtEdge: true },
 
   "transport/tls": { imports: ["base", "io", "io/watched"], isAtEdge: true },
   "transport/tokens": { imports: ["base", "io", "io/outbound"], packages: ["jose"], isAtEdge: true },
@@ -354,7 +355,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     isAtEdge: true,
   },
   build: { imports: ["base", "build/reference", "io/system", "package"], packages: "any", isAtEdge: true },
-  restart: { imports: [], packages: ["bun:ffi"], isAtEdge: true },
+  restart: { imports: ["io/system/loader"], packages: ["bun:ffi"], isAtEdge: true },
   main: { imports: ["restart", "cli"], isAtEdge: true },
 };
 

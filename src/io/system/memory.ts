@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import process from "node:process";
 import { attempt } from "../../base/errors/attempt.ts";
 import { EPERM, loadLibc } from "./libc.ts";
+import { loaderStart } from "./loader/mod.ts";
 
 const ENOMEM = 12;
 
@@ -27,8 +28,9 @@ export async function dropStartupCode(): Promise<void> {
   const libc = await loadLibc();
   if (libc?.dropPages === undefined) return;
   const mappings = await readFile("/proc/self/smaps", "utf8").catch(() => "");
+  const executable = loaderStart()?.executable ?? process.execPath;
   // Errors (for example, if memory is locked) are ignored: the pages then stay mapped.
-  for (const { address, size } of unchangedMappings(mappings, process.execPath)) libc.dropPages(address, size);
+  for (const { address, size } of unchangedMappings(mappings, executable)) libc.dropPages(address, size);
 }
 
 /**

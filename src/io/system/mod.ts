@@ -14,7 +14,8 @@
  *
  * Read: library, cached_read, macos/, windows/, libc, crc32c, init_daemon, journal, read_threads,
  * file_lock, disk_error, direct_read, gradual_free, disk, paths, net/, clock, entropy, crypto, threads,
- * password_worker, passwords, faults, zstd, stream_writer, memory, process_limits, descriptor_limit, own_command.
+ * password_worker, passwords, faults, zstd, stream_writer, memory, process_limits, descriptor_limit, loader/,
+ * own_command.
  */
 export { systemClock } from "./clock/mod.ts";
 export { systemCrypto } from "./crypto.ts";

@@ -2,6 +2,7 @@
 
 import process from "node:process";
 import { shellWord } from "../../base/text/key_text.ts";
+import { loaderStart } from "./loader/mod.ts";
 
 /** Whether this is an executable from `bun build --compile`, rather than a run from the sources. */
 export const IS_EXECUTABLE: boolean = globalThis.Bun?.isStandaloneExecutable === true;
@@ -15,6 +16,12 @@ export const IS_AOT: boolean = typeof KEELSON_COMPILATION === "string" && KEELSO
 /** Returns the argv prefix that starts this program. Callers append a command and its arguments. */
 export function ownCommand(): string[] {
   const { execPath, execArgv, argv, versions } = process;
+  const loaded = loaderStart();
+  if (loaded !== undefined) {
+    // A child must not inherit the name that --argv0 gives, such as etcdctl, since the name selects the commands.
+    const options = loaded.words.slice(1, -1).filter((word, i, all) => word !== "--argv0" && all[i - 1] !== "--argv0");
+    return [execPath, ...options, loaded.executable];
+  }
   if (IS_EXECUTABLE) return [execPath];
   return versions["deno"] === undefined ? [execPath, ...execArgv, argv[1]] : [execPath, "run", "-A", argv[1]];
 }
