@@ -1,8 +1,7 @@
 /**
- * The first thing that the executable runs, before anything else of it is loaded: JavaScriptCore reads its options from
- * the environment only, and only when a process starts. So a server starts itself again, once, with the options below:
- * same process id, arguments and standard streams, about 10 ms later. On systems that count reserved memory as used,
- * every command restarts, with `SMALL_RESERVATIONS`.
+ * JavaScriptCore reads its options from the environment only, and only when a process starts. So a server starts itself
+ * again with the options below: same process id, arguments and standard streams, about 10 ms later. On systems that
+ * count reserved memory as used, every command restarts with `SMALL_RESERVATIONS`, before anything else is loaded.
  */
 
 import { readFileSync } from "node:fs";
@@ -69,28 +68,49 @@ export const SMALL_RESERVATIONS: Readonly<Record<string, string>> = {
   MIMALLOC_ARENA_RESERVE: "64MiB",
 };
 
-/** This variable marks the restarted process, so that it does not restart again. It lists the added variables. */
+/** This variable of a restarted process lists the added variables, and the reasons for its restarts. */
 const MARK = "KEELSON_RESTARTED";
+const MARKED: readonly string[] = process.env[MARK]?.split(",") ?? [];
 
-/** The variables that the restart has added. They are not meant for the programs that a command runs. */
-export const ADDED_VARIABLES: readonly string[] = process.env[MARK]?.split(",") ?? [];
+/** A process restarts at most once for each reason. */
+const REASONS = ["limits", "server", "memory-lock"] as const;
+type Reason = typeof REASONS[number];
 
-// The restart has been tested only on Linux. The guard of `lock` inherits the options, and would lose a descriptor.
-if (
-  isProgram() && process.platform === "linux" && process.env[MARK] === undefined && process.argv[2] !== "__guard-lock"
-) {
-  const isServing = isServer(process.argv.slice(2));
-  const limits = readOrEmpty("/proc/self/limits");
-  const isSmall = areReservationsLimited(readOrEmpty) || (isServing && hasLargeLockLimit(limits));
-  // An operator who has reduced the reservations by hand needs those of the heaps reduced too.
-  const limitsHeaps = isServing && (isSmall || process.env["BUN_JSC_structureHeapSizeInKB"] !== undefined);
-  if (limitsHeaps && /^Max address space +unlimited/m.test(limits)) limitAddressSpace();
-  const options = { ...(isServing && RUNTIME_OPTIONS), ...(isSmall && SMALL_RESERVATIONS) };
-  if (Object.keys(options).length > 0) restart(options);
-}
+/** The variables that restarts have added. They are not meant for the programs that a command runs. */
+export const ADDED_VARIABLES: readonly string[] = MARKED.filter((name) => !REASONS.includes(name as Reason));
+
 delete process.env[MARK];
 // If this was set to 0 for another program, it would turn off TLS verification by default. Only flags may do that.
 delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+// The guard of `lock` inherits the options, and would lose a descriptor.
+if (canRestart("limits") && process.argv[2] !== "__guard-lock" && areReservationsLimited(readOrEmpty)) {
+  restart("limits", SMALL_RESERVATIONS);
+}
+
+/** Restarts with `RUNTIME_OPTIONS`, from which short commands gain nothing. Call it before a server does anything. */
+export function restartAsServer(): void {
+  if (!canRestart("server")) return;
+  if (hasSmallReservations()) limitAddressSpace();
+  restart("server", RUNTIME_OPTIONS);
+}
+
+/** Restarts with `SMALL_RESERVATIONS` if `ulimit -l` is finite, since reservations count against that limit. */
+export function restartForMemoryLock(): void {
+  if (!canRestart("memory-lock") || hasSmallReservations()) return;
+  if (!/^Max locked memory +\d/m.test(readOrEmpty("/proc/self/limits"))) return;
+  limitAddressSpace();
+  restart("memory-lock", SMALL_RESERVATIONS);
+}
+
+/** The restart has been tested only on Linux. */
+function canRestart(reason: Reason): boolean {
+  return process.platform === "linux" && !MARKED.includes(reason) && isProgram();
+}
+
+/** Whether an earlier restart, or the operator, has reduced the reservations. */
+function hasSmallReservations(): boolean {
+  return process.env["BUN_JSC_structureHeapSizeInKB"] !== undefined;
+}
 
 /** Whether this process is Keelson running on Bun, and not a test that imports this file. */
 function isProgram(): boolean {
@@ -100,14 +120,6 @@ function isProgram(): boolean {
   return Bun.isStandaloneExecutable || isMain("main.ts") || isMain("../dist/server/main.cjs");
 }
 
-/** Whether the arguments start a long-running server. Short commands gain nothing from `RUNTIME_OPTIONS`. */
-function isServer(args: readonly string[]): boolean {
-  // In the container image, the first argument may be the program name "etcd" (cli/run.ts).
-  const first = args[/^(?:\/.*\/)?etcd$/.test(args[0] ?? "") ? 1 : 0] ?? "-";
-  return (first.startsWith("-") || first === "gateway" || first === "grpc-proxy") &&
-    !args.some((arg) => /^--?(version|help|h)$/.test(arg));
-}
-
 /** Whether vm.overcommit_memory=2, `ulimit -d` or `ulimit -v` is in effect. `read` returns "" for a missing file. */
 export function areReservationsLimited(read: (path: string) => string): boolean {
   return read("/proc/sys/vm/overcommit_memory").trim() === "2" ||
@@ -115,18 +127,11 @@ export function areReservationsLimited(read: (path: string) => string): boolean 
 }
 
 /**
- * Whether `ulimit -l` is finite, and large enough for `--memory-mlock` with the default reservations of a JIT build.
- * Reservations count against that limit. The usual 8 MB is not meant for locking a member.
- */
-export function hasLargeLockLimit(limits: string): boolean {
-  return Number(/^Max locked memory +(\d+)/m.exec(limits)?.[1]) > 6e9;
-}
-
-/**
  * Compiled ahead of time, the runtime reserves 32 GB for each thread's heap. Under any limit on address space, it
- * instead reserves a heap as it grows. So this sets a limit that is never reached.
+ * instead reserves a heap as it grows. So this sets a limit that is never reached, unless there is one.
  */
 function limitAddressSpace(): void {
+  if (!/^Max address space +unlimited/m.test(readOrEmpty("/proc/self/limits"))) return;
   const RLIMIT_AS = 9;
   const limits = BigInt64Array.of(1n << 50n, -1n);
   try {
@@ -146,9 +151,10 @@ function readOrEmpty(path: string): string {
 }
 
 /** Replaces this process by execve. If that is impossible it returns, and the server runs a little slower at first. */
-function restart(options: Readonly<Record<string, string>>): void {
+function restart(reason: Reason, options: Readonly<Record<string, string>>): void {
   const added = Object.keys(options).filter((name) => process.env[name] === undefined);
-  const environment = { ...options, ...process.env, [MARK]: [MARK, ...added].join(",") } as NodeJS.ProcessEnv;
+  const mark = [...new Set([MARK, ...MARKED, reason, ...added])].join(",");
+  const environment = { ...options, ...process.env, [MARK]: mark } as NodeJS.ProcessEnv;
   const program = loaderStart()?.words ??
     (Bun.isStandaloneExecutable ? [process.argv0] : [process.argv0, ...process.execArgv, Bun.main]);
   // Do not restart if an argument or setting contains U+FFFD, which may stand for bytes that are not UTF-8. The restart

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { areReservationsLimited, hasLargeLockLimit, RUNTIME_OPTIONS } from "../src/restart.ts";
+import { areReservationsLimited, RUNTIME_OPTIONS } from "../src/restart.ts";
 import { startServer } from "./http/support.ts";
 import { LINUX } from "./runner/requirement.ts";
 import { testWith } from "./runner/test_with.ts";
@@ -18,7 +18,8 @@ async function buildProgram(): Promise<string> {
   const program = join(directory, "program");
   writeFileSync(
     source,
-    `import ${JSON.stringify(join(import.meta.dir, "../src/restart.ts"))};
+    `import { restartAsServer } from ${JSON.stringify(join(import.meta.dir, "../src/restart.ts"))};
+    if (process.argv[2] !== "tool") restartAsServer();
     const { pid, argv0, argv, env } = process;
     console.log(JSON.stringify({ pid, argv0, args: argv.slice(2), env }));
     process.exit(3);`,
@@ -44,14 +45,11 @@ testWith(
     };
     expect(await run(["--name", "a b"], { HOME: "/" })).toEqual({ HOME: "/", ...RUNTIME_OPTIONS });
     expect(await run([])).toEqual({ ...RUNTIME_OPTIONS });
-    expect(await run(["/usr/local/bin/etcd", "--name=a"])).toEqual({ ...RUNTIME_OPTIONS });
 
     // A value that the operator has set is kept, and tools do not restart because they gain nothing by it.
     const [name] = Object.keys(RUNTIME_OPTIONS) as [string];
     expect(await run(["--name=a"], { [name]: "77777" })).toEqual({ ...RUNTIME_OPTIONS, [name]: "77777" });
-    expect(await run(["snapshot", "status"])).toEqual({});
-    expect(await run(["--version"])).toEqual({});
-    expect(await run(["get", "a"], { NODE_TLS_REJECT_UNAUTHORIZED: "0" })).toEqual({});
+    expect(await run(["tool"], { NODE_TLS_REJECT_UNAUTHORIZED: "0" })).toEqual({});
   },
   120_000,
 );
@@ -66,21 +64,22 @@ test.each([
   expect(areReservationsLimited((path) => path.endsWith("limits") ? limits : mode)).toBe(isLimited);
 });
 
-test.each([["8388608", false], ["8000000000", true], ["unlimited", false]])(
-  "with `ulimit -l` of %s, a server keeps its reservations small: %j",
-  (size, expected) => expect(hasLargeLockLimit(`Max locked memory  ${size}  ${size}  bytes`)).toBe(expected),
-);
-
 testWith([LINUX], "the command of `lock` gets the user's runtime options, and none of ours", async () => {
   const server = await startServer();
   try {
-    // A leading flag causes the restart.
     const args = [`--endpoints=127.0.0.1:${server.port}`, "lock", "a", "/usr/bin/env"];
-    const child = Bun.spawn([KEELSON, ...args], {
-      env: { UV_THREADPOOL_SIZE: "16" },
-    });
+    // The limit causes the restart.
+    const child = Bun.spawn([
+      "/bin/sh",
+      "-c",
+      'ulimit -d 100000000; exec /usr/bin/env -i "$@"',
+      "sh",
+      "MIMALLOC_ARENA_RESERVE=128MiB",
+      KEELSON,
+      ...args,
+    ]);
     const names = (await new Response(child.stdout).text()).match(/^\w+/gm)?.toSorted();
-    expect(names).toEqual(["ETCD_LOCK_KEY", "ETCD_LOCK_REV", "KEELSON_FENCING_TOKEN", "UV_THREADPOOL_SIZE"]);
+    expect(names).toEqual(["ETCD_LOCK_KEY", "ETCD_LOCK_REV", "KEELSON_FENCING_TOKEN", "MIMALLOC_ARENA_RESERVE"]);
   } finally {
     await server.stop();
   }

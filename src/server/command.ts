@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import process from "node:process";
 import { retentionCondition } from "../base/conditions/condition.ts";
@@ -38,9 +39,13 @@ import { versionText } from "./version.ts";
 /**
  * Runs the command and returns the exit code of the process.
  *
- * `argv` is the name the program was called by, then its arguments.
+ * `argv` is the name the program was called by, then its arguments. `prepareMemoryLock` may start the process again.
  */
-export async function run(argv: readonly string[], environment: Environment): Promise<number> {
+export async function run(
+  argv: readonly string[],
+  environment: Environment,
+  prepareMemoryLock?: () => void,
+): Promise<number> {
   const forgetFaults = endOnFault((fault) => print(2, `${faultText(fault)}\n`));
   const args = withoutOverriddenDefaults(argv.slice(1), environment);
 
@@ -75,6 +80,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     }
     read = await readSettings(settings, environment);
     if (!isConfigCommand) {
+      if (read.boolean("memory-mlock") && canReadAgain(configFileOf(settings, environment))) prepareMemoryLock?.();
       defaultToDataVolume(read, environment);
       const warn = (reason: string) => openEarlyLog("warn", read).warn("autopilot is waiting", { reason });
       await awaitPlacement(read, warn);
@@ -119,7 +125,7 @@ async function readSettings(flagSettings: Settings, environment: Environment): P
     hasRawBytes(environment[name] ?? "")
   );
   if (raw !== undefined) throw new ConfigError(`cannot use ${raw}: ${NOT_UTF8}`);
-  const path = flagSettings.string("config-file") || environment.ETCD_CONFIG_FILE || "";
+  const path = configFileOf(flagSettings, environment);
   if (path === "") {
     readEnvironment(environment, flagSettings);
     return flagSettings;
@@ -128,6 +134,15 @@ async function readSettings(flagSettings: Settings, environment: Environment): P
   await readConfigFile(path, settings);
   reportOverridden(flagSettings, environment, settings);
   return settings;
+}
+
+function configFileOf(flagSettings: Settings, environment: Environment): string {
+  return flagSettings.string("config-file") || environment.ETCD_CONFIG_FILE || "";
+}
+
+/** A pipe would be empty the second time. */
+function canReadAgain(configFile: string): boolean {
+  return configFile === "" || statSync(configFile).isFile();
 }
 
 async function configure(settings: Settings, environment: Environment): Promise<Configured> {

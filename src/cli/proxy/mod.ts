@@ -46,5 +46,5 @@ export const PROXY_COMMANDS: readonly Command[] = [{
 export function findProxy(program: string, name: string): Command | undefined {
   if (!PROXY_COMMANDS.some((command) => command.name === name)) return undefined;
   const root = program === "etcd" ? "etcd" : "keelson";
-  return { name: root, summary: "etcd in one executable", subcommands: PROXY_COMMANDS };
+  return { name: root, summary: "etcd in one executable", subcommands: PROXY_COMMANDS, isServer: true };
 }

@@ -82,6 +82,8 @@ export interface Command {
   readonly isHidden?: boolean;
   /** etcd's tools lack this command, so its flags and those of its subcommands count as `Flag.isOwn`. */
   readonly isOwn?: boolean;
+  /** The commands below this root run a server, whose process is prepared as a member's is. */
+  readonly isServer?: boolean;
   readonly flags?: readonly Flag[];
   /** Flags that apply to this command and all its subcommands. */
   readonly persistentFlags?: readonly Flag[];
