@@ -24,4 +24,4 @@ export { run } from "./run.ts";
 
 /** The table of all commands, for the generated reference. Imported on demand, since `get` must not load it. */
 export const loadTools = (): Promise<typeof import("./tools.ts")> => import("./tools.ts");
-export { handleProcessSignals } from "./process_signals.ts";
+export { handleProcessSignals, handleServerSignals } from "./process_signals.ts";

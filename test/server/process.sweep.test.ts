@@ -93,3 +93,23 @@ testWith([LINUX], "under `ulimit -l`, only a member that locks its memory reduce
   const locking = launch("locking", [...limited, `--config-file=${file}`]);
   await locking.reaches(() => isReduced(locking), "has reduced its reservations");
 }, TEST_MS_MAX);
+
+const WITH_CORE_FILES = [...after('ulimit -c "$(ulimit -H -c)"'), KEELSON];
+
+for (const signal of ["SIGQUIT", "SIGABRT"] as const) {
+  testWith([LINUX], `${signal} ends a member, and leaves no core dump`, async () => {
+    const member = await start(WITH_CORE_FILES);
+    expect(procFile(member.pid, "limits")).toMatch(/^Max core file size +0 /m);
+    expect(procFile(member.pid, "coredump_filter")).toBe("00000000\n");
+    expect((await member.stop(signal)).signal).toBe(signal);
+    expect(readdirSync(join(directory, "work"))).toEqual([]);
+  }, TEST_MS_MAX);
+}
+
+testWith([LINUX], "SIGQUIT ends a command with code 2 and without a core dump, as it ends etcdctl", async () => {
+  const member = await start([KEELSON]);
+  await member.put("key", "value");
+  const watch = launch("watch", [...WITH_CORE_FILES, "watch", "key", "--rev=1", `--endpoints=${member.endpoint}`]);
+  await watch.logs("PUT");
+  expect(await watch.stop("SIGQUIT")).toEqual({ code: 2, signal: null });
+}, TEST_MS_MAX);

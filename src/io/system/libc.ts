@@ -61,6 +61,8 @@ export interface Libc {
   advise?(fd: number, advice: Advice, position: number, size: number): void;
   /** Swaps two paths atomically, with renameat2(RENAME_EXCHANGE). */
   exchangeNames(a: string, b: string): number;
+  /** Sets the soft limit on the size of core files to 0. The hard limit stays, so an operator can raise it again. */
+  forbidCoreFiles?(): number;
   /** mlockall: pages stay in memory from the moment they are used. */
   lockMemory(): number;
   /**
@@ -131,6 +133,9 @@ const DROP = 4;
 /** POSIX_FADV_WILLNEED and POSIX_FADV_DONTNEED */
 const ADVICE = { cache: 3, drop: 4 };
 
+/** RLIMIT_CORE */
+const CORE_SIZE_LIMIT = 4;
+
 const SET_CHILD_SUBREAPER = 36;
 /** waitid's P_ALL and P_PID, its options WEXITED | WNOHANG and WNOWAIT, and the layout of a 64-bit siginfo_t. */
 const ANY_CHILD = 0;
@@ -155,6 +160,8 @@ const LINUX_SYMBOLS = {
   poll: [["ptr", "u64", "i32"], "i32"],
   close: [["i32"], "i32"],
   mlockall: [["i32"], "i32"],
+  getrlimit: [["i32", "ptr"], "i32"],
+  setrlimit: [["i32", "ptr"], "i32"],
   madvise: [["u64", "u64", "i32"], "i32"],
   syscall: [["i64", "i32", "ptr", "i32", "ptr", "u32"], "i64"],
   prctl: [["i32", "u64", "u64", "u64", "u64"], "i32"],
@@ -283,6 +290,12 @@ function linuxLibc(
       const [from, to] = [a, b].map((name) => utf8(`${name}\0`));
       const result = symbols.syscall(BigInt(number), WORKING_DIRECTORY, from, WORKING_DIRECTORY, to, EXCHANGE);
       return Number(result) === 0 ? 0 : error();
+    },
+    forbidCoreFiles() {
+      // struct rlimit on 64-bit Linux: the soft limit, then the hard one.
+      const limits = new Uint8Array(16);
+      return outcome(symbols.getrlimit(CORE_SIZE_LIMIT, limits)) ||
+        outcome(symbols.setrlimit(CORE_SIZE_LIMIT, limits.fill(0, 0, 8)));
     },
     lockMemory: () => outcome(symbols.mlockall(LOCK_ALL_WHEN_USED)),
     dropPages: (address, size) => outcome(symbols.madvise(BigInt(address), BigInt(size), DROP)),

@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import process from "node:process";
 import { attempt } from "../../base/errors/attempt.ts";
 import { EPERM, loadLibc } from "./libc.ts";
@@ -18,6 +18,16 @@ export async function lockMemory(): Promise<void> {
     ? "raise the limit (`ulimit -l unlimited`, LimitMEMLOCK=infinity) or allow CAP_IPC_LOCK"
     : `errno ${error}`;
   throw new Error(`cannot lock memory: ${remedy}`);
+}
+
+/**
+ * Keeps the memory of this process and its children out of core dumps, whichever signal or crash ends them. Resolves to
+ * whether the system allows that.
+ */
+export async function forbidCoreDumps(): Promise<boolean> {
+  if ((await loadLibc())?.forbidCoreFiles?.() !== 0) return false;
+  // The kernel ignores the limit if it pipes dumps to a program. With this filter, such a dump holds no memory.
+  return await writeFile("/proc/self/coredump_filter", "0").then(() => true, () => false);
 }
 
 /**
