@@ -284,6 +284,40 @@ export const helmChart: Case = {
   },
 };
 
+export const helmPermissions: Case = {
+  name: "helm_permissions",
+  about: "a deployer who may list only the ConfigMaps that hold Helm's releases installs and scales the chart",
+  nightly: TIER_REASON,
+  needs: [HELM, KUBECTL, API_SERVER],
+  async run(context) {
+    const release = await Release.prepare(context);
+    const metadata = { name: "deployer" };
+    const rules = [
+      { apiGroups: ["*"], resources: ["*"], verbs: ["get", "create", "update", "patch", "delete"] },
+      { apiGroups: [""], resources: ["configmaps"], verbs: ["list"] },
+    ];
+    const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${NAMESPACE}`;
+    await release.send("POST", `${rbac}/roles`, { metadata, rules });
+    const binding = { metadata, roleRef: { kind: "Role", ...metadata }, subjects: [{ kind: "User", ...metadata }] };
+    await release.send("POST", `${rbac}/rolebindings`, binding);
+    // The controller manager, which does not run here, creates this in every namespace.
+    await release.send("POST", `${CORE}/configmaps`, { metadata: { name: "kube-root-ca.crt" } });
+
+    const delayAfter = async (values: string) => {
+      const flags = `--kube-as-user deployer --no-hooks --set ${values}`;
+      await release.shell(`HELM_DRIVER=configmap helm upgrade --install db ${CHART} ${flags}`);
+      const [{ readinessProbe }] = (await release.get<Rendered>(STATEFUL_SET))!.spec.template.spec.containers;
+      return readinessProbe.initialDelaySeconds;
+    };
+    strictEqual(await delayAfter("size=1"), undefined);
+    strictEqual(await delayAfter("size=3"), undefined);
+
+    // A single pod is ready without delay also in a namespace that does not exist yet.
+    const { spec } = await statefulSetOf(release, { size: 1 }, CHART, "--dry-run=server", "--namespace=new");
+    strictEqual(spec.template.spec.containers[0].readinessProbe.initialDelaySeconds, undefined);
+  },
+};
+
 /** The Prometheus Operator's own definitions are not available here. */
 async function defineWithoutSchema(release: Release, kind: string): Promise<void> {
   const plural = `${kind.toLowerCase()}s`;

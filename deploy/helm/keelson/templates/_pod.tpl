@@ -179,14 +179,26 @@ Where the chart cannot read the cluster, as under Argo CD, even a list is empty,
 {{- if eq (dig "metadata" "annotations" "keelson/pod-checksum" "" $live) (include "keelson.podChecksum" .) -}}
   {{- $isPaused = dig "spec" "template" "spec" "containers" (list dict) $live | first | dig "readinessProbe" "initialDelaySeconds" 0 -}}
 {{- else if and (eq (int .Values.size) 1) (le (include "keelson.replicas" . | int) 1) -}}
-  {{- /* Helm keeps its releases in Secrets, so it may list those. */ -}}
-  {{- $isPaused = not (or $live (lookup "v1" "Secret" .Release.Namespace "")) -}}
+  {{- $isPaused = not (or $live (include "keelson.readsCluster" .)) -}}
 {{- end -}}
 {{- if $isPaused -}}
   {{- include "keelson.pod" . -}}
 {{- else -}}
   {{- $_ := unset (first $pod.spec.containers).readinessProbe "initialDelaySeconds" -}}
   {{- toYaml $pod -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Renders "true" if the chart can read the cluster. Kubernetes puts this ConfigMap into every namespace, and reading it
+needs no permission that an install does not need anyway. Only for a namespace that does not exist yet, as with
+--create-namespace, a list has to tell.
+*/}}
+{{- define "keelson.readsCluster" -}}
+{{- if lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt" -}}
+true
+{{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "" -}}
+true
 {{- end -}}
 {{- end -}}
 
