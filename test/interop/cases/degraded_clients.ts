@@ -20,10 +20,13 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { blocksOf } from "../../docs/page.ts";
 import { delay, until } from "../../harness/until.ts";
+import { execute } from "../../processes/execute.ts";
 import type { Process } from "../../processes/process.ts";
-import { filesFromDebian } from "../../runner/mod.ts";
+import { filesFromDebian, PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import { TooSlow } from "../../runner/starvation.ts";
 import { BALANCERS, startBalancer } from "../cluster/balancers.ts";
 import { writeCertificates } from "../cluster/certificates.ts";
@@ -33,6 +36,7 @@ import type { Member } from "../cluster/member.ts";
 import type { Case, Context } from "../context.ts";
 import { javaProgram } from "../java.ts";
 import { PYTHON_CLIENTS, pythonWith } from "../python.ts";
+import { HAPROXY, NGINX, nginxArguments } from "../reverse_proxies.ts";
 import { goProgram, INTEROP_DIRECTORY, programPath } from "../tools.ts";
 import { CLIENT_DIRECTORY, NODE_ETCD3 } from "./node_client.ts";
 
@@ -172,6 +176,39 @@ function caseOf(state: string, impairment: Impairment, variant: Variant): Case {
     },
   };
 }
+
+export const exhaustedBehindGrpcPass: Case = {
+  name: "exhausted_behind_grpc_pass",
+  about: "with the manual's grpc_pass for a cluster, no put fails while a member is exhausted, and `status` reaches it",
+  nightly: "needs nginx and HAProxy, and outlasts nginx's fail_timeout",
+  needs: [...MACHINES, NGINX.program, HAPROXY.program, goProgram("etcdctl")],
+  async run(context) {
+    const machines = await Machines.create(context, 3);
+    const cluster = new Cluster(context, machines.plans, { defaults: { kind: "subject" } });
+    const [impaired, leader] = cluster.members;
+    await cluster.start();
+    await cluster.moveLeader(leader);
+    const [haproxy] = await startBalancer(context, "haproxy", { cluster, hasTls: false }, 1);
+    const port = context.takePort();
+    const page = readFileSync(join(PROJECT_DIRECTORY, "docs/protocols.md"), "utf8");
+    const location = blocksOf(page, "nginx").find((block) => block.includes("127.0.0.1:12379"))!;
+    const server = `server { listen 127.0.0.1:${port} http2; ${
+      location.replace("127.0.0.1:12379", new URL(haproxy).host)
+    } }`;
+    await context.launch("nginx", [NGINX.program.path, ...nginxArguments(cluster.directory, server)]).listensAt(port);
+
+    await FULL.cause({ cluster, machines, impaired, leader }, async () => {
+      const put = () => execute(programPath("etcdctl"), ["put", "key", "value", `--endpoints=127.0.0.1:${port}`]);
+      await until(async () => (await put()).code === 0, "HAProxy has noticed", { timeoutMs: OUTAGE_MS_MAX });
+      for (const endMs = Date.now() + IMPAIRED_SECONDS * 1000; Date.now() < endMs; await delay(100)) {
+        const { code, stderr } = await put();
+        assert.equal(code, 0, stderr);
+      }
+      const { stdout } = await execute(context.settings.subject, ["status", "-w=json", `--endpoints=${impaired.url}`]);
+      assert.match(stdout, /FALLING_BEHIND/);
+    });
+  },
+};
 
 interface Outcome {
   readonly library: string;
