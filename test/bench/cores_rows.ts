@@ -52,7 +52,11 @@ export const CORES_ROWS: Row[] = CORE_COUNTS.flatMap((coreCount) =>
   worksOf(coreCount).map(([name, { title }]) => ({
     name,
     title: `${coreCount} emulated cores: ${title}`,
-    figures: { throughput: throughput(atLeast(coreCount < 16 ? 2 : 1)), cpu: cpu(), main: mainThread },
+    figures: {
+      throughput: throughput(atLeast(coreCount < 16 ? 2 : 1)),
+      cpu: cpu(),
+      main: { ...mainThread, title: "the three main threads" },
+    },
     isOptIn: true,
   }))
 );

@@ -9,6 +9,7 @@ import { FAILOVER_GROUPS, FAILOVER_ROWS } from "./failover_rows.ts";
 import { FLEET_GROUPS, FLEET_ROWS } from "./fleet_rows.ts";
 import { CORES_GROUPS, CORES_ROWS } from "./cores_rows.ts";
 import { TRANSFER_GROUPS, TRANSFER_ROWS } from "./transfer_rows.ts";
+import { INSPECTION_GROUPS, INSPECTION_ROWS } from "./inspection_rows.ts";
 import { FRONT_GROUPS, FRONT_ROWS } from "./front_rows.ts";
 import { HTTP_KEYS_GROUPS, HTTP_KEYS_ROWS } from "./http_keys_rows.ts";
 import { KUBERNETES_CLUSTER_GROUPS, KUBERNETES_CLUSTER_ROWS } from "./kubernetes_cluster_rows.ts";
@@ -43,6 +44,7 @@ export const ROWS: Row[] = [
   ...FRONT_ROWS,
   ...TRANSFER_ROWS,
   ...NAMESPACE_ROWS,
+  ...INSPECTION_ROWS,
   ...TAKEOVER_ROWS,
   ...CLUSTER_ROWS,
   ...FAILOVER_ROWS,
@@ -70,6 +72,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...FRONT_GROUPS,
   ...TRANSFER_GROUPS,
   ...NAMESPACE_GROUPS,
+  ...INSPECTION_GROUPS,
   ...TAKEOVER_GROUPS,
   ...CLUSTER_GROUPS,
   ...FAILOVER_GROUPS,
