@@ -65,6 +65,8 @@ const CUT_RETRY_FRACTION = 16;
 const COPY_BLOCK_SIZE = 1 << 20;
 /** The first segment while it is written into an existing directory. */
 const FIRST_TEMPORARY = "first.tmp";
+/** Holds a segment that begins with entries. etcd reuses `0.tmp` and `1.tmp` after a crash without emptying them. */
+const ENTRIES_TEMPORARY = "entries.tmp";
 
 /** Told about every sync and write, for metrics. */
 export interface WalObserver {
@@ -501,6 +503,8 @@ export class Wal {
     if (next instanceof DiskError) throw next;
     await this.#tail.file.truncate(this.#offset);
     await this.#timed(this.#tail.file.syncData());
+    const path = `${this.#options.directory}/${ENTRIES_TEMPORARY}`;
+    await this.#rename(next, path);
     this.#hardState = hardState;
     await this.#cut(next, entries);
     this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
@@ -522,9 +526,7 @@ export class Wal {
     const sequence = name.sequence + 1;
     const firstIndex = entries[0]?.index ?? this.#lastIndex + 1;
     const path = `${directory}/${segmentName(sequence, firstIndex)}`;
-    await this.#disk.rename(next.path, path);
-    next.onRenamed?.(path);
-    await this.#timed(this.#disk.syncDirectory(directory));
+    await this.#rename(next, path);
 
     this.#segments.push({ name: { name: segmentName(sequence, firstIndex), sequence, firstIndex }, file: next });
     this.#offset = writer.length;
@@ -535,14 +537,22 @@ export class Wal {
     log.info("created a new WAL segment", { "path": path });
   }
 
+  async #rename(file: File, path: string): Promise<void> {
+    await this.#disk.rename(file.path, path);
+    file.onRenamed?.(path);
+    await this.#timed(this.#disk.syncDirectory(this.#options.directory));
+  }
+
   /** Preallocates the next segment under a temporary name. Never rejects. */
   async #allocateNext(): Promise<File | DiskError> {
     const path = `${this.#options.directory}/${this.#nextCount % 2}.tmp`;
     let file: File | undefined;
     try {
-      // A crash may have left this file with a segment header in it, or the other temporary file, which wastes space.
+      // A crash may have left this file with a segment header in it, or another temporary file, which wastes space.
       await this.#disk.remove(path);
-      if (this.#nextCount === 0) await this.#disk.remove(`${this.#options.directory}/1.tmp`);
+      if (this.#nextCount === 0) {
+        for (const name of ["1.tmp", ENTRIES_TEMPORARY]) await this.#disk.remove(`${this.#options.directory}/${name}`);
+      }
       file = await this.#disk.open(path, { write: true, create: true });
       await lock(file, path);
       await file.allocate(this.#segmentSize);

@@ -299,3 +299,19 @@ test.each(["an earlier write", "the same write", "a forced start"])(
     expect([visitor.entries.map(({ term }) => term), opened.lastIndex]).toEqual([[1, 1, 2, 2], 4]);
   },
 );
+
+test("a crash before a segment with entries gets its name leaves them in no file that etcd reuses", async () => {
+  const disk = new SimulatedDisk({ seed: 1 });
+  const { promise, resolve } = Promise.withResolvers<SimulatedDisk>();
+  const rename = (from: string, to: string) => {
+    if (to.endsWith(segmentName(1, 3))) resolve(disk.crash({ seed: 1 }));
+    return disk.rename(from, to);
+  };
+  const wal = await Wal.create({ ...forwardedDisk(disk), rename }, { ...options, metadata });
+  await wal.append(state(0), [1, 2, 3, 4].map((index) => entry(index, 10)), true);
+  void wal.append({ ...state(2), term: 2 }, [{ ...entry(3, 10), term: 2 }], true);
+  const crashed = await promise;
+  expect((await crashed.list("wal")).sort()).toEqual([segmentName(0, 0), "entries.tmp"]);
+  await (await Wal.open(crashed, openOptions, collect())).wal.close();
+  expect(await crashed.list("wal")).toEqual([segmentName(0, 0)]);
+});
