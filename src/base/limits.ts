@@ -48,4 +48,4 @@ export const BACKUP_LAST_ROUND_MS = 10_000;
 export const REVISION_MAX = 2 ** 53 - 2 ** 32;
 
 /** The bytes of memory that a front thread, which serves client connections, takes under load. */
-export const FRONT_THREAD_SIZE = 64e6;
+export const FRONT_THREAD_SIZE = 128e6;

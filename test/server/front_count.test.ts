@@ -26,17 +26,17 @@ test.each([
   [2.9, 4, 0],
   [3, 4, 2],
   [4.5, 4, 3],
-  [8, 8, 7],
+  [8, 16, 7],
   [96, 256, 8],
-  [96, 4, 6],
-  [96, 2, 2],
-  [96, 0.999_997_44, 1],
-  [96, 0.9, 0],
+  [96, 8, 6],
+  [96, 3, 2],
+  [96, 1.6, 1],
+  [96, 1.5, 0],
 ])("%p cores and %p GB get %d front threads", (coreCount, gigabytes, count) => {
   expect(countFor({ coreCount, memorySize: gigabytes * 1e9 })).toBe(count);
 });
 
-test.each([["0", 8], ["536870912", 0], ["2Gi", 3]])("front-threads-auto-bytes %s allows %d", (size, count) => {
+test.each([["0", 8], ["536870912", 0], ["4Gi", 3]])("front-threads-auto-bytes %s allows %d", (size, count) => {
   expect(countFor({}, { KEELSON_FRONT_THREADS_AUTO_BYTES: size })).toBe(count);
 });
 
@@ -49,7 +49,7 @@ test("no thread starts under a limit at which it could end the process, or would
   expect(connectionsFor(1400, 3)).toBe(connectionsFor(1400));
 });
 
-test.each([1e9, 2e9, 4e9, 8e9])(
+test.each([2e9, 4e9, 8e9, 16e9])(
   "with %d bytes and the most keys, the cache gives up what the threads take",
   (limit) => {
     const size = countFor({ memorySize: limit }) * FRONT_THREAD_SIZE;

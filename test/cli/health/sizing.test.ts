@@ -26,7 +26,7 @@ test("doctor says how much memory the data needs now and at the quota", () => {
 test("front threads count towards the memory that a member needs", () => {
   const fronts = Array.from({ length: 8 }, (_, i) => `keelson_front_connections{front="${i}"} 0\n`).join("");
   expect(memoryConditions(page("3.3e+09", "1e+09", "2e+09") + fronts)).toMatchObject([
-    { code: "MEMORY_TOO_SMALL", text: expect.stringMatching(/3\.0 GB of memory.* 3\.6 GB at its quota/) },
+    { code: "MEMORY_TOO_SMALL", text: expect.stringMatching(/3\.5 GB of memory.* 4\.1 GB at its quota/) },
   ]);
 });
 
