@@ -185,7 +185,7 @@ export function openFaults(site: Site, monitor: Monitor, disks: { data: SmallDis
     },
     {
       alert: "critical KeelsonProblem ALARM_NOSPACE",
-      advice: /delete keys, run `compaction`.*then `alarm disarm`/,
+      advice: /Run `compaction REVISION`.*delete keys first.*Then run `alarm disarm`/,
       async cause() {
         let count = 0;
         await until(() => put(`big/${count++}`, 900_000).then(() => false, () => true), "the quota is full");
