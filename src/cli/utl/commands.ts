@@ -154,7 +154,7 @@ export const ETCDUTL_RESTORE: Command = {
       name: "to-last-readable",
       isOwn: true,
       kind: "bool",
-      usage: "restore a database file although its WAL is damaged or missing, with the part that is readable",
+      usage: "restore a database file with the readable part of a damaged or missing WAL",
     },
     {
       name: "drop-damaged",
