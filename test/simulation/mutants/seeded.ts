@@ -37,7 +37,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ["keep-torn-tail", "wal", "await file.truncate(end.offset);\n    await file.syncData();", ""],
   ["renew-expired-lease", "lessor", " || this.#schedule.expiryMs(lease) <= now", ""],
   ["skip-fsync", "wal", "file.writeDurable(rest,", "file.write(rest,"],
-  ["skip-directory-fsync", "wal", "await this.#timed(this.#disk.syncDirectory(directory));", ""],
+  ["skip-directory-fsync", "wal", "await this.#timed(this.#disk.syncDirectory(this.#options.directory));", ""],
   ["forget-vote", "wal/record", "writeVarint64(data, size, state.vote)", "writeVarint64(data, size, 0n)"],
   ["send-wal-from-segment-start", "wal/cursor", "entry.index < this.#nextIndex || ", ""],
   [
