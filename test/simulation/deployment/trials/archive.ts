@@ -73,6 +73,21 @@ export class Archive {
     return tokens.size;
   }
 
+  /** Restores the newest state after a disk was reverted. The command must ask for a timeline, and gets the last one. */
+  async restoreChosen(): Promise<number | string> {
+    const refusal = String(await this.restore([]));
+    const offered = [...refusal.matchAll(/--timeline (\S+)/g)].map(([, id]) => id);
+    this.#rig.check(offered.length === 2, `a restore does not offer both timelines: ${refusal}`);
+    return await this.restore(["--timeline", offered[1]]);
+  }
+
+  /** Deletes the folder of the first timeline, as a refused restore advises. */
+  giveUpFirstTimeline(): void {
+    const { objects } = this.#rig.site.cloud;
+    const [folder] = [...timelinesOf(objects.keys())].sort();
+    for (const url of objects.keys()) if (url.startsWith(`${folder}/`)) objects.delete(url);
+  }
+
   /** Copies the backup, and removes, empties or alters one object of the copy. Returns the copy's URL. */
   damagedCopy(): string {
     const { random, site } = this.#rig;

@@ -122,8 +122,12 @@ export async function revertedMember(rig: Rig): Promise<void> {
   // Until a new base is complete, the newest state is still the abandoned one.
   await archive.sync();
   await site.sleep(POLL_MS);
-  await archive.syncTimeline();
+  await archive.sync();
   rig.checkRange("the timelines", archive.timelineCount, 2, 2);
+  const found = await archive.restoreChosen();
+  rig.check(found === writes.length, `of ${writes.length} writes, the new timeline gives ${found}`);
+  archive.giveUpFirstTimeline();
+  await archive.syncTimeline();
   const { code, stdout } = await site.run(["backup", "verify", "--from", URL]);
   rig.check(code === 0, `verify fails: ${stdout}`);
 }
@@ -139,7 +143,8 @@ export async function faultyListings(rig: Rig): Promise<void> {
   const keptCount = archive.writes.length;
   site.cloud.listingFault = random.pick(faults);
   await archive.sync();
-  if (random.chance(0.5)) await rig.restart(member);
+  const isReverted = !random.chance(0.5);
+  if (!isReverted) await rig.restart(member);
   else {
     archive.writes.length = keptCount;
     rig.relaunchOn(member, volume);
@@ -147,9 +152,11 @@ export async function faultyListings(rig: Rig): Promise<void> {
   }
   for (let count = random.within(2, 6); count > 0; count--) await archive.sync();
   await rig.stop(member, "SIGTERM");
+  // The archiver continues its timeline if the lost write is in a chunk that is not listed and has no pointer yet.
+  const hasForked = isReverted && archive.timelineCount > 1;
   for (const fault of faults) {
     site.cloud.listingFault = fault;
-    const found = await archive.restore([]);
+    const found = await (hasForked ? archive.restoreChosen() : archive.restore([]));
     const count = archive.writes.length;
     rig.check(found === count, `of ${count} writes, a restore with ${fault} listings gives ${found}`);
   }
