@@ -99,7 +99,7 @@ export async function rollback(trial: Trial): Promise<void> {
     await press("Change 1 key");
     await sees(page, /^Nothing was rolled back to revision/);
     await page.goto(`${url}/console/#/namespaces?name=acme`);
-    await page.getByRole("region", { name: "Rollback" }).getByText("/acme/").waitFor();
+    await page.getByRole("region", { name: "Rollback" }).getByText("/acme/", { exact: true }).waitFor();
   });
 
   await trial.run("a rollback explains a time without a record, and a compacted revision", async () => {

@@ -24,7 +24,7 @@ export class Trial {
   passedCount = 0;
   /** Checks whose names do not match are skipped. */
   wanted = /^/;
-  readonly #host: TemporaryHost;
+  #host: TemporaryHost;
   /** What is being tried. */
   #current = "";
 
@@ -40,7 +40,7 @@ export class Trial {
     return new Trial(await chromium.launch({ executablePath: findBrowser(), args }), host);
   }
 
-  /** Creates a directory that is removed at the end of the trial. */
+  /** Creates a directory that is removed at the end of the story. */
   newDirectory(): string {
     return mkdtempSync(join(this.#host.directory, "more-"));
   }
@@ -117,7 +117,9 @@ export class Trial {
   /** Closes all pages and stops all members, which would take CPU time from the next story. */
   async clear(): Promise<void> {
     for (const context of this.browser.contexts()) await context.close();
-    await this.#host.stopServers();
+    await this.#host.close();
+    // One host has too few ports for all stories.
+    this.#host = await TemporaryHost.create(this.#host.settings.subject);
   }
 
   async end(): Promise<void> {
