@@ -49,6 +49,7 @@ export {
   type ClientSettings,
   type ClientUrls,
   logProblems,
+  type OfferingListener,
 } from "./server/client_server.ts";
 export { ConnectionLimit } from "./server/connection_limit.ts";
 export { Listener, ListenError, type ListenUrl } from "./server/listener.ts";

@@ -67,7 +67,7 @@ export class ClientPort {
         namesUser,
         budget,
         onConnectionRefused: () => tellConnectionRefused(budget, log),
-        passOn: (position, detach) => fronts.tryTake(position, detach),
+        passOn: (listener, detach) => fronts.tryTake(listener, detach),
       });
       return new ClientPort(server, fronts, security);
     } catch (error) {

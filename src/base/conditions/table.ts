@@ -633,7 +633,7 @@ export const DOCTOR_ROWS = {
   MAIN_THREAD_SHARED: [
     "warning",
     `${MAIN_THREAD}, and serves the busy connections itself, so more cores would help`,
-    "front threads need three cores and 1.6 GB of memory, and take no part of the first two connections. With so few, set --front-threads=2",
+    "front threads need three cores and 1.6 GB of memory, and take no part of the first two connections without TLS. With so few, set --front-threads=2",
   ],
   MAIN_THREAD_FULL: [
     "warning",

@@ -51,11 +51,15 @@ export interface ClientUrls {
   readonly onConnectionRefused?: () => void;
   /** On a front thread, called when a connection has closed. The core thread has admitted it, and counts it. */
   readonly onAdoptedClosed?: (remoteAddress: string) => void;
-  /**
-   * Offers each admitted connection for a front thread. `position` is its listener's among those for TCP, in the order
-   * in which they were opened. See `StreamAcceptor.passOn`.
-   */
-  readonly passOn?: (position: number, detach: Detach) => boolean;
+  /** Offers each admitted connection for a front thread. See `StreamAcceptor.passOn`. */
+  readonly passOn?: (listener: OfferingListener, detach: Detach) => boolean;
+}
+
+/** The listener that has accepted a connection which is offered for a front thread. */
+export interface OfferingListener {
+  /** Its position among the listeners for TCP, in the order in which they were opened. */
+  readonly position: number;
+  readonly isSecure: boolean;
 }
 
 /** The settings are plain data, so they can be sent to a front thread. */
@@ -134,7 +138,7 @@ export class ClientServer {
     const early = server.#early;
     const passOn = (listener: Listener, detach: Detach): boolean => {
       const position = server.#listeners.filter(({ url }) => url.path === "").indexOf(listener);
-      return position >= 0 && options.passOn!(position, detach);
+      return position >= 0 && options.passOn!({ position, isSecure: listener.isSecure }, detach);
     };
     server.#listeners = await openListeners(
       [[urls, isGrpcApart ? "grpc" : "grpc+http"], [httpUrls, "http"]],

@@ -3,7 +3,7 @@
 import { FRONT_THREAD_SIZE } from "../../base/limits.ts";
 import type { Tally } from "../../base/tally.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
-import type { FrontPlan } from "../../http/mod.ts";
+import type { FrontPlan, OfferingListener } from "../../http/mod.ts";
 import { within } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Detach } from "../../io/net.ts";
@@ -20,8 +20,9 @@ import { frontMetrics } from "./metrics.ts";
 import { FrontSupervisor } from "./supervisor.ts";
 
 /**
- * With `auto`, the core thread serves this many connections itself. A lone client thus waits for no second thread, and a
- * quiet member starts none.
+ * With `auto`, the core thread serves this many cleartext connections itself. A lone client thus waits for no second
+ * thread, and a quiet member starts none. TLS always goes to a front, because a connection cannot move once it turns out
+ * to be busy: two connections of Kubernetes' load took a third of the core thread's time.
  */
 const CORE_CONNECTIONS_MAX = 2;
 /**
@@ -30,7 +31,7 @@ const CORE_CONNECTIONS_MAX = 2;
  * and events need them.
  */
 const EARLY_THREAD_COUNT = 3;
-const CONNECTIONS_PER_THREAD = { early: 4, further: 50 };
+const CONNECTIONS_PER_THREAD = { early: 2, further: 50 };
 /** After a thread has failed to start, no other starts for this long. */
 const RESTART_DELAY_MS = 60_000;
 /** How long a stopping member waits for its front threads to end. */
@@ -78,9 +79,9 @@ export class Fronts {
   }
 
   /** Passes a connection, which the budget has counted, to a thread. Returns false if the core thread has to serve it. */
-  tryTake(position: number, detach: Detach): boolean {
+  tryTake({ position, isSecure }: OfferingListener, detach: Detach): boolean {
     const { budget, isOnDemand } = this.#options;
-    if (isOnDemand && budget.connections.own - this.#passedCount <= CORE_CONNECTIONS_MAX) return false;
+    if (isOnDemand && !isSecure && budget.connections.own - this.#passedCount <= CORE_CONNECTIONS_MAX) return false;
     const front = this.#chooseThread();
     const connection = front && detach();
     if (front === undefined || connection === undefined) return false;

@@ -4,7 +4,7 @@
  * through shared-memory ring buffers. Rare events (connections, log lines, statistics) are sent as worker messages.
  *
  * Invariants
- * 1. With `--front-threads 0`, no thread starts. With `auto`, none starts for a few connections.
+ * 1. With `--front-threads 0`, no thread starts. With `auto`, none starts for a few cleartext connections.
  * 2. A front that fails or exits takes the process with it: its connections would otherwise keep their calls open and
  *    their memory reserved forever. One that cannot start has served nothing, and is only discarded.
  * 3. Only the core thread listens, so no other process can join the port, and the limits on connections are exact.

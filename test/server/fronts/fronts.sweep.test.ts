@@ -25,16 +25,21 @@ const urlFlags = (
   scheme: string,
 ) => [`--listen-client-urls=${scheme}://127.0.0.1:0`, `--advertise-client-urls=${scheme}://127.0.0.1:1`];
 
-async function open(countMax: number, security?: Security) {
+async function open(countMax: number, security?: Security, scheme: "http" | "https" = "http") {
   const flags = new Settings();
-  parseArguments(urlFlags("http"), flags);
+  parseArguments([...urlFlags(scheme), ...scheme === "https" ? ["--auto-tls"] : []], flags);
   const { listenClientUrls: urls, budget: settings } = makeConfig(flags);
   const tally = newTally(1);
   const budget = new Budget(settings.bytesMax, settings.limits, tally);
   const common = { urls, httpUrls: [], budget };
   const unused = { log: silentLogger, onHandshakeRefused: undefined };
   const fronts = new Fronts({ ...common, ...unused, settings, tally, security, countMax, isOnDemand: true });
-  const server = await ClientServer.open({ ...common, network: systemNetwork, passOn: fronts.tryTake.bind(fronts) });
+  const server = await ClientServer.open({
+    ...common,
+    network: systemNetwork,
+    security: scheme === "https" ? security : undefined,
+    passOn: fronts.tryTake.bind(fronts),
+  });
   fronts.tellState({ kind: "waiting", conditions: [conditionOf("OPENING")], metrics: undefined });
   const port = Number(server.addresses[0].address.split(":")[1]);
   const sockets: Socket[] = [];
@@ -84,12 +89,18 @@ function untilThreadCount(count: number): Promise<boolean> {
 
 test("threads start as connections arrive, share them, and end with their member", async () => {
   await using port = await open(2);
-  expect([await port.growTo(2), await port.growTo(6), await port.growTo(7)]).toEqual([[], [4], [4, 1]]);
+  expect([await port.growTo(2), await port.growTo(4), await port.growTo(5)]).toEqual([[], [2], [2, 1]]);
   expect(await port.growTo(22)).toEqual([10, 10]);
   await untilThreadCount(2);
   for (const socket of port.sockets.splice(0)) socket.destroy();
   expect(await port.growTo(0)).toEqual([0, 0]);
   expect([await port.growTo(2), port.budget.accountCount]).toEqual([[0, 0], 1]);
+}, 60_000);
+
+test("the first connection of a listener with TLS already goes to a thread", async () => {
+  using files = await tlsFiles();
+  await using port = await open(2, files.security, "https");
+  expect([await port.growTo(1), await port.growTo(3)]).toEqual([[1], [2, 1]]);
 }, 60_000);
 
 test("no thread starts while a TLS file is missing, and the main thread serves", async () => {
