@@ -25,6 +25,7 @@ import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall } from "./c
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
 import type { Mirror } from "./mirror.ts";
+import { PieceBuffers } from "./piece_buffers.ts";
 import {
   decodeStatus,
   encodeOffer,
@@ -59,6 +60,7 @@ export interface CoreRelayParts extends RelayedServices {
 export class CoreRelay {
   readonly parts: CoreRelayParts;
   readonly link: Link;
+  readonly pieces: PieceBuffers;
   readonly scheduler: Scheduler;
   callCount = 0;
   /** The lanes (one per client connection) with streams that wait for space in the ring buffer. */
@@ -67,6 +69,7 @@ export class CoreRelay {
 
   constructor(parts: CoreRelayParts) {
     this.parts = parts;
+    this.pieces = new PieceBuffers(parts.end.pieces);
     this.scheduler = Scheduler.of(parts.clock);
     this.link = new Link({ ...parts, later: (flush) => queueMicrotask(flush), onFrame: this.#onFrame });
   }
@@ -163,7 +166,7 @@ class CoreLane extends Lane implements CallLane {
   sendBody(callId: number, body: MessageBody, isCall: boolean): void {
     if (this.isClosed) return body.close();
     const id = this.#lastBodyId = nextId(this.#lastBodyId, this.#bodies);
-    const offered = new CoreBody(id, body, isCall, this);
+    const offered = new CoreBody(id, body, isCall, this, this.#relay.pieces);
     this.#bodies.add(offered);
     if (isCall) this.share.tryBeginCall(0);
     this.send(ToFront.BODY, callId, body.size, encodeOffer(offered.offer(this.#relay.parts.mirror)));

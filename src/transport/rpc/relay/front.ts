@@ -25,6 +25,7 @@ import { type FrontCall, FrontStream, FrontUnary } from "./front_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
 import type { Mirror } from "./mirror.ts";
+import { PieceBuffers } from "./piece_buffers.ts";
 import { decodeOffer, decodeStatus, encodeStatus, metadataCost, nextId, PartFlag, ToCore, ToFront } from "./records.ts";
 
 /** The properties of an RPC method that a front thread needs to relay its calls to the core thread. */
@@ -42,6 +43,7 @@ export class FrontRelay {
   readonly clock: Clock;
   readonly link: Link;
   readonly mirror: Mirror;
+  readonly pieces: PieceBuffers;
   readonly scheduler: Scheduler;
   readonly lanes = new IdMap<FrontLane>();
   /** How many times the relay has stopped reading from a client. */
@@ -52,6 +54,7 @@ export class FrontRelay {
 
   constructor(end: LinkEnd, mirror: Mirror, waker: Waker, clock: Clock) {
     this.mirror = mirror;
+    this.pieces = new PieceBuffers(end.pieces);
     this.clock = clock;
     this.scheduler = Scheduler.of(clock);
     this.link = new Link({
@@ -296,6 +299,9 @@ export class FrontLane extends Lane {
         break;
       case ToFront.PIECE:
         this.#bodies.get(id)?.add(bytes);
+        break;
+      case ToFront.SHARED_PIECE:
+        this.#bodies.get(id)?.addShared(this.#relay.pieces, number);
         break;
       case ToFront.PIECE_FAILED:
         this.#bodies.get(id)?.fail(new RpcError(...decodeStatus(number, bytes)));

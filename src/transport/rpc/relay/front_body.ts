@@ -5,12 +5,14 @@ import { RELAY_PIECE_SIZE_MIN, RELAY_PIECES_SIZE, RELAY_WHOLE_SIZE_MAX } from ".
 import { CANCELED, type MessageBody, type RpcError } from "../call/mod.ts";
 import type { Lane } from "./lane.ts";
 import type { Mirror } from "./mirror.ts";
+import type { PieceBuffers } from "./piece_buffers.ts";
 import { type BodyOffer, ToCore } from "./records.ts";
 
-/** The first `size` bytes of a buffer from the pool. */
+/** The first `size` bytes of a buffer, which is from the pool or is shared with the core thread. */
 interface Piece {
   readonly buffer: Uint8Array;
   readonly size: number;
+  readonly isPooled: boolean;
 }
 
 const buffers = new BufferPool();
@@ -39,7 +41,8 @@ export class FrontBody implements MessageBody {
   #unfetchedSize: number;
   /** The bytes of the response that are buffered on this thread, or are being fetched from the core thread. */
   #heldSize = 0;
-  #isFetching = false;
+  /** The size of the piece that is being fetched, or 0. */
+  #fetchingSize = 0;
   #failure: RpcError | undefined = undefined;
   #onReadable: (() => void) | undefined = undefined;
 
@@ -97,7 +100,7 @@ export class FrontBody implements MessageBody {
   }
 
   #readFetched(target: Uint8Array): number {
-    if (!this.#isFetching && this.#unfetchedSize > 0) this.#fetch(target.length);
+    if (this.#fetchingSize === 0 && this.#unfetchedSize > 0) this.#fetch(target.length);
     const [piece] = this.#pieces;
     if (piece === undefined) return 0;
     const size = Math.min(target.length, piece.size - this.#position);
@@ -106,7 +109,7 @@ export class FrontBody implements MessageBody {
     if (this.#position === piece.size) {
       this.#position = 0;
       this.#pieces.shift();
-      buffers.give(piece.buffer);
+      if (piece.isPooled) buffers.give(piece.buffer);
       this.#release(piece.size);
     }
     return size;
@@ -124,8 +127,18 @@ export class FrontBody implements MessageBody {
   add(bytes: Uint8Array): void {
     const buffer = buffers.take(bytes.length);
     buffer.set(bytes);
-    this.#isFetching = false;
-    this.#pieces.push({ buffer, size: bytes.length });
+    this.#addPiece({ buffer, size: bytes.length, isPooled: true });
+  }
+
+  /** Takes a fetched piece that the core thread has written to a shared buffer. */
+  addShared(shared: PieceBuffers, number: number): void {
+    const size = this.#fetchingSize;
+    this.#addPiece({ buffer: shared.bytesOf(number, size), size, isPooled: false });
+  }
+
+  #addPiece(piece: Piece): void {
+    this.#fetchingSize = 0;
+    this.#pieces.push(piece);
     this.#onReadable?.();
   }
 
@@ -155,6 +168,7 @@ export class FrontBody implements MessageBody {
   #fetch(wantedSize: number): void {
     const { share } = this.#lane;
     const { isTight } = share;
+    // A third piece would overwrite the shared buffer of the first.
     if (this.#pieces.length > (isTight ? 0 : 1)) return;
     const fairSize = Math.max(RELAY_PIECE_SIZE_MIN, Math.floor(RELAY_PIECES_SIZE / this.#open.size));
     let size = Math.min(this.#unfetchedSize, fairSize, this.pieceSizeMax);
@@ -163,7 +177,7 @@ export class FrontBody implements MessageBody {
     share.reserve(size);
     this.#heldSize += size;
     this.#unfetchedSize -= size;
-    this.#isFetching = true;
+    this.#fetchingSize = size;
     this.#lane.send(ToCore.FETCH, this.id, size);
   }
 

@@ -9,6 +9,7 @@
 import { RELAY_SLICE_SIZE } from "./limits.ts";
 import { RingBuffer } from "../../../base/ring_buffer.ts";
 import type { Waker } from "../../../io/threads.ts";
+import { pieceMemory } from "./piece_buffers.ts";
 import { Ring, ringMemory } from "./ring.ts";
 
 /** The size of a ring buffer between threads, a power of two. Each front thread has one in either direction. */
@@ -32,6 +33,8 @@ export const NO_ROOM = -1;
 export interface LinkEnd {
   readonly input: SharedArrayBuffer;
   readonly output: SharedArrayBuffer;
+  /** The memory of the `PieceBuffers`. */
+  readonly pieces: SharedArrayBuffer;
   /** Wake-up counters. Each thread waits on its own, which the other thread increments when there is work. */
   readonly ownBell: Int32Array;
   readonly otherBell: Int32Array;
@@ -41,9 +44,10 @@ export function linkEnds(ringSize: number = RELAY_RING_SIZE): [LinkEnd, LinkEnd]
   const input = ringMemory(ringSize);
   const output = ringMemory(ringSize);
   const [ownBell, otherBell] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(64)));
+  const pieces = pieceMemory();
   return [
-    { input, output, ownBell, otherBell },
-    { input: output, output: input, ownBell: otherBell, otherBell: ownBell },
+    { input, output, pieces, ownBell, otherBell },
+    { input: output, output: input, pieces, ownBell: otherBell, otherBell: ownBell },
   ];
 }
 

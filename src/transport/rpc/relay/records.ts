@@ -76,6 +76,8 @@ export const ToFront = {
   TENANT: 10,
   /** The records before the PING have been handled. */
   PONG: 11,
+  /** Like PIECE, but the bytes are in the shared buffer `number`: see `PieceBuffers`. */
+  SHARED_PIECE: 12,
 } as const;
 
 /**
