@@ -83,6 +83,8 @@ export class FileRead {
   target: Uint8Array = EMPTY_BYTES;
   isStarted = false;
   isUrgent = false;
+  /** Whether the load has found few other rows near these in the file. */
+  isScattered = false;
   readonly waiters: (() => void)[] = [];
 
   constructor(source: SourceFile, first: HeldRow, isCheck: boolean) {

@@ -27,6 +27,11 @@ import type { ValueCache } from "./value_cache.ts";
  */
 const POINT_READS_MAX = 32;
 const SCAN_READS_MAX = 8;
+/**
+ * For a file read of at most this size, the system call and its planning cost more than the bytes. A list of keys that
+ * were written at different times needs such a read for each key, which triples its CPU time.
+ */
+const SCATTERED_READ_SIZE_MAX = 32 * 1024;
 
 /**
  * The values of a "point" load are read first, and may enter the cache. A "scan" load never causes an eviction. A
@@ -110,6 +115,7 @@ export class Loads {
     const missing: HeldRow[] = [];
     for (let i = 0; i < rows.length; i++) this.#hold(load, rows[i], kind, missing);
     for (const read of this.#plan(missing, kind === "verify")) {
+      read.isScattered = read.size <= SCATTERED_READ_SIZE_MAX;
       if (!read.isCheck && read.source.file.readCached(read.target, read.position)) this.#finish(read, undefined);
       else if (kind !== "point") this.#background.push(read);
     }
@@ -255,7 +261,7 @@ export class Loads {
       held.offset = read.offset + read.startOf(held) + held.size - framedSize(held.size);
       buffer.retain();
       writeFrame(buffer.bytes, held.offset, held.size);
-      const isWanted = held.isPoint || this.#cache.wantsScanned(framedSize(held.size));
+      const isWanted = held.isPoint || this.#cache.wantsScanned(framedSize(held.size), read.isScattered);
       const position = isWanted && !history.files.isClosed ? history.find(held.id) : -1;
       if (position >= 0) this.#cache.admit(history.chunk, position, buffer.bytes, held.offset);
     }

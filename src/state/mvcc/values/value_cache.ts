@@ -10,9 +10,9 @@
  *
  * Eviction sweeps one slab at a time, and reads nothing from the disk. Slabs that mostly hold outdated values go first;
  * then the oldest, from which HOT records move to the newest instead of leaving (FIFO with a second chance). Only point
- * reads set HOT, and a scan adds copies only of small records and only into free space, so it evicts nothing. Records
- * that no checkpoint has written cannot leave; they do not count towards the limit, or a burst of writes would displace
- * every hot value.
+ * reads set HOT, and a scan adds copies only of small or scattered records and only into free space, so it evicts
+ * nothing. Records that no checkpoint has written cannot leave; they do not count towards the limit, or a burst of
+ * writes would displace every hot value.
  */
 
 import { COPIED, type HistoryChunk, HOT, STUB } from "../history_chunk.ts";
@@ -136,9 +136,9 @@ export class ValueCache {
     chunk.setFlags(position, chunk.flagsAt(position) | HOT);
   }
 
-  /** Returns whether to cache a record that a scan has read. Small ones are cached, or every scan would reread them. */
-  wantsScanned(size: number): boolean {
-    return size < SMALL_RECORD_SIZE_MAX && this.fits(size);
+  /** Returns whether to cache a record that a scan has read. Only those that are expensive to read again are cached. */
+  wantsScanned(size: number, isScattered: boolean): boolean {
+    return (size < SMALL_RECORD_SIZE_MAX || isScattered) && this.fits(size);
   }
 
   /** Keeps a copy of a stub's record, which a load has read, if there is space. It moves no other record. */

@@ -175,6 +175,22 @@ describe("small values", () => {
   });
 });
 
+test.each([
+  ["scattered over the file", 5, true],
+  ["adjacent in the file", 1, false],
+])("a scan of larger values that are %s caches only the scattered ones", (_where, stride, isCached) => {
+  const { store: from, disk, rows } = filled(200, 400);
+  const store = new Store();
+  store.addFile(disk.file, new ValueLocations(), -1);
+  store.beginBulkRestore();
+  store.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.locations!).next()!);
+  store.endBulkRestore(-1);
+  disk.isCached = () => true;
+  const scanned = numbers(40).map((i) => rows[i * stride]);
+  store.load(scanned, "scan", () => {}).release();
+  expect(scanned.map((row) => store.isInMemory(row))).toEqual(scanned.map(() => isCached));
+});
+
 describe("a load", () => {
   test("reads neighbours together, shares its read with a second load, and is done at once from the page cache", () => {
     const { store, disk, rows, load } = filled(100, 2);
