@@ -436,16 +436,27 @@ export class KeyIndex {
     }
   }
 
-  /** Gives a leaf the longest prefix its keys share: what the first and the last of sorted keys have in common. */
-  #lengthenLeafPrefix(leaf: Leaf): void {
+  /** Returns the longest prefix that a leaf's keys share: what the first and the last of sorted keys have in common. */
+  #commonPrefix(leaf: Leaf): Uint8Array {
     const history = this.#history;
-    const first = history.copyKey(Math.abs(leaf.rows[0]));
-    const last = leaf.rows[leaf.count - 1];
-    history.locateKey(last < 0 ? -last : last);
-    const common = commonSize(first, 0, first.length, history.keyBytes, history.keyStart, history.keySize);
-    leaf.prefix = first.slice(0, common);
-    leaf.prefixSize = common;
+    history.locateKey(Math.abs(leaf.rows[0]));
+    const { keyBytes, keyStart, keySize } = history;
+    history.locateKey(Math.abs(leaf.rows[leaf.count - 1]));
+    const common = commonSize(keyBytes, keyStart, keySize, history.keyBytes, history.keyStart, history.keySize);
+    return keyBytes.slice(keyStart, keyStart + common);
+  }
+
+  /** Gives a leaf the longest prefix that its keys share, and computes its heads. */
+  #lengthenLeafPrefix(leaf: Leaf, prefix: Uint8Array = this.#commonPrefix(leaf)): void {
+    leaf.prefix = prefix;
+    leaf.prefixSize = prefix.length;
     this.#computeLeafHeads(leaf);
+  }
+
+  /** Updates the prefix of a leaf that has lost keys. If the prefix stays, so do the heads, and no other key is read. */
+  #reviewLeafPrefix(leaf: Leaf): void {
+    const prefix = this.#commonPrefix(leaf);
+    if (prefix.length !== leaf.prefixSize) this.#lengthenLeafPrefix(leaf, prefix);
   }
 
   #splitLeaf(): void {
@@ -462,6 +473,10 @@ export class KeyIndex {
     // Copied without `subarray`: a typed array takes more memory for good once a subarray of it was made.
     right.rows.set(left.rows);
     right.rows.copyWithin(0, from, left.count);
+    right.heads.set(left.heads);
+    right.heads.copyWithin(0, from, left.count);
+    right.prefix = left.prefix;
+    right.prefixSize = left.prefixSize;
     right.count = moved;
     let live = 0;
     for (let slot = 0; slot < moved; slot++) if (right.rows[slot] > 0) live++;
@@ -470,8 +485,8 @@ export class KeyIndex {
     left.live -= live;
     right.next = left.next;
     left.next = right;
-    this.#lengthenLeafPrefix(right);
-    this.#lengthenLeafPrefix(left);
+    this.#reviewLeafPrefix(right);
+    this.#reviewLeafPrefix(left);
     this.#insertChild(this.#height - 1, this.#separator(left, right), right, live, moved);
   }
 
