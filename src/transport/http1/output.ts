@@ -11,6 +11,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { BufferPool } from "../../base/memory/buffer_pool.ts";
+import { copyBytes } from "../../base/memory/native_bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../io/net.ts";
 import type { Holding } from "../admission/mod.ts";
@@ -163,6 +164,7 @@ export class Output {
 
   /** Copies `bytes` into the output buffer with chunked transfer encoding. Consecutive calls may share one chunk. */
   chunk(bytes: Uint8Array): void {
+    if (bytes.length > HTTP1_BUFFER_SIZE) return this.#largeChunk(bytes);
     const size = bytes.length + CHUNK_TAIL_SIZE;
     if (this.#chunkStart < 0 || this.#size + size > this.#buffer!.length) {
       this.#closeChunk();
@@ -265,6 +267,23 @@ export class Output {
     if (this.#drainSize < this.pendingSize) return;
     this.#drainSize = -1;
     this.#listener.onDrained();
+  }
+
+  /**
+   * Writes a chunk one buffer at a time. While the socket keeps up, every piece passes through the same buffer, which
+   * stays in the CPU's cache. Copying a leader's batch of entries into a buffer of its own took three times as long.
+   */
+  #largeChunk(bytes: Uint8Array): void {
+    this.text(`${bytes.length.toString(16).padStart(CHUNK_HEAD_SIZE - 2, "0")}\r\n`);
+    for (let at = 0; at < bytes.length;) {
+      if (this.#size === this.#buffer!.length) this.writeNow();
+      const buffer = this.#reserve(1);
+      const end = Math.min(bytes.length, at + buffer.length - this.#size);
+      copyBytes(bytes, at, end, buffer, this.#size);
+      this.#size += end - at;
+      at = end;
+    }
+    this.text("\r\n");
   }
 
   #flushLater(): void {
