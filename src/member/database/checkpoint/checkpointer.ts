@@ -402,7 +402,9 @@ export class Checkpointer {
       priority: (): Priority => {
         if (this.#passAtMs === Infinity || !this.#mayPass) return "blocking";
         const isAwaited = this.#schedule.isHurried || this.#nowMs - startMs >= PATIENCE_MS;
-        return round > 1 || (isAwaited && replica.keyspace.store.isCompacting) ? "urgent" : "background";
+        if (round > 1 || (isAwaited && replica.keyspace.store.isCompacting)) return "urgent";
+        // A call of Defragment also waits for a rewrite that began before it.
+        return this.#requests.some(({ cause }) => cause === "defragmentation") ? "requested" : "background";
       },
       passing: () => this.#passing,
       stopPassing: async () => {

@@ -14,6 +14,8 @@ const LOAD_MAX = 0.5;
  * throughput.
  */
 const SHARE_MIN = 0.07;
+/** A rewrite that an operator waits for gets at least this share. etcd gives it all the time, and serves nothing. */
+const REQUESTED_SHARE_MIN = 0.25;
 /** The approximate CPU time of a request with a large value, including its watch events. */
 const REQUEST_MS = 0.3;
 /**
@@ -23,6 +25,11 @@ const REQUEST_MS = 0.3;
 export const THROTTLE_PERIOD_MS = 100;
 /** A copy works at least this long between two pauses, so that each pause is long enough for a timer. */
 const BURST_MS = 2;
+/**
+ * A rewrite that a caller or a compaction waits for takes this many steps in each event-loop iteration. A saturated member
+ * has only 200 iterations a second, so single steps would copy 45 MB/s, whatever the rewrite's share of the time is.
+ */
+const AWAITED_STEPS_PER_TURN = 6;
 /** A copy writes this many times faster than the WAL grows, so each checkpoint or catch-up round gets shorter. */
 const LEAD = 2;
 /** Client writes wait for a copy once the WAL has grown this many bytes more than the copy's progress allows. */
@@ -38,6 +45,8 @@ export class Throttle {
   readonly #clock: Clock;
   readonly #replica: Replica;
   #workMs = -THROTTLE_PERIOD_MS;
+  /** When the last pause was due to end. */
+  #resumedMs: number;
   #sampleMs: number;
   #requestCount: number;
   #share = 1;
@@ -45,7 +54,7 @@ export class Throttle {
   constructor(clock: Clock, replica: Replica) {
     this.#clock = clock;
     this.#replica = replica;
-    this.#sampleMs = clock.monotonicMs();
+    this.#resumedMs = this.#sampleMs = clock.monotonicMs();
     this.#requestCount = this.#countRequests();
   }
 
@@ -61,9 +70,13 @@ export class Throttle {
   pause(shareMin: number = SHARE_MIN): Promise<void> | undefined {
     if (this.#workMs < BURST_MS) return undefined;
     this.#sample();
+    const nowMs = this.#clock.monotonicMs();
+    // The time that the work has waited between its steps counts as a pause. On a busy thread that is most of it.
+    const owedMs = this.#workMs / Math.max(this.#share, shareMin) - Math.max(this.#workMs, nowMs - this.#resumedMs);
     // A step that the garbage collector or the operating system interrupted must not cause a pause of seconds.
-    const pauseMs = Math.min(this.#workMs * (1 / Math.max(this.#share, shareMin) - 1), THROTTLE_PERIOD_MS);
+    const pauseMs = Math.max(0, Math.min(owedMs, THROTTLE_PERIOD_MS));
     this.#workMs = 0;
+    this.#resumedMs = nowMs + pauseMs;
     return pauseMs === 0 ? undefined : sleep(this.#clock, pauseMs);
   }
 
@@ -81,8 +94,23 @@ export class Throttle {
   }
 }
 
-/** A copy is "blocking" if no other checkpoint can run until it ends, and "urgent" if a compaction waits for it. */
-export type Priority = "blocking" | "urgent" | "background";
+/**
+ * A copy is "blocking" if no other checkpoint can run until it ends, "urgent" if a compaction waits for it, and
+ * "requested" if a call of Defragment does.
+ */
+export type Priority = "blocking" | "urgent" | "requested" | "background";
+
+/** The share of the thread's time that a copy gets at least. */
+const SHARES_MIN: Readonly<Record<Priority, number>> = {
+  blocking: 1,
+  urgent: LOAD_MAX,
+  requested: REQUESTED_SHARE_MIN,
+  background: SHARE_MIN,
+};
+
+function isAwaited(priority: Priority): boolean {
+  return priority === "urgent" || priority === "requested";
+}
 
 export interface CopyParts {
   readonly clock: Clock;
@@ -105,6 +133,7 @@ export class Copy extends Throttle implements WritePace {
   readonly #priority: () => Priority;
   #logSize = 0;
   #copiedSize = 0;
+  #stepCount = 0;
   #wasHolding = false;
   /** Whether the WAL was lagging when the copy began. */
   #isDiskSlow = false;
@@ -134,8 +163,10 @@ export class Copy extends Throttle implements WritePace {
   }
 
   async turn(): Promise<void> {
-    const priority = this.#copiedSize < LEAD * this.#grownSize ? "blocking" : this.#priority();
-    await this.pause(priority === "blocking" ? 1 : priority === "urgent" ? LOAD_MAX : SHARE_MIN);
+    const given = this.#priority();
+    if (isAwaited(given) && ++this.#stepCount % AWAITED_STEPS_PER_TURN !== 0) return;
+    const priority = this.#copiedSize < LEAD * this.#grownSize ? "blocking" : given;
+    await this.pause(SHARES_MIN[priority]);
     await this.#base.turn();
   }
 
@@ -145,7 +176,7 @@ export class Copy extends Throttle implements WritePace {
 
   /** An idle member copies at full speed, unless its disk is so slow that the next write would wait long. */
   isGentle(): boolean {
-    const hasTimeToSpare = 2 * LEAD * this.#grownSize < this.#copiedSize && this.#priority() !== "urgent";
+    const hasTimeToSpare = 2 * LEAD * this.#grownSize < this.#copiedSize && !isAwaited(this.#priority());
     return hasTimeToSpare && (this.#grownSize > 0 || this.#isDiskSlow);
   }
 

@@ -9,7 +9,7 @@ import {
 } from "../../../../src/member/database/checkpoint/pace.ts";
 
 /** A member with `requestRate` requests a second, which write `putRate` bytes per millisecond. Timers fire at once. */
-function world(requestRate = 0, putRate = 0) {
+function world(requestRate = 0, putRate = 0, iterationMs = 0) {
   const state = { nowMs: 0, wakeCount: 0, isLagging: false };
   const wal = { writtenSize: 0 };
   const operations = { ranges: 0 };
@@ -25,7 +25,8 @@ function world(requestRate = 0, putRate = 0) {
   const replica = { appliedIndex: 0, keyspace: { store: { operations } } } as never;
   const impairments = { has: () => state.isLagging };
   const parts = { clock, replica, impairments, wal, wake: () => void state.wakeCount++ };
-  const copy = (priority: Priority) => new Copy(parts, { turn: async () => {}, check() {} }, () => priority);
+  const copy = (priority: Priority) =>
+    new Copy(parts, { turn: async () => pass(iterationMs), check() {} }, () => priority);
   return { state, wal, pass, copy, throttle: new Throttle(clock, replica) };
 }
 
@@ -46,8 +47,8 @@ test("a copy gets less time the busier the member is, and a short one is not thr
 });
 
 /** Steps copy 256 KB in 1 ms, under requests that saturate the member. */
-async function copyRate(priority: Priority, putRate: number): Promise<number> {
-  const { state, pass, copy } = world(5000, putRate);
+async function copyRate(priority: Priority, putRate: number, iterationMs = 0): Promise<number> {
+  const { state, pass, copy } = world(5000, putRate, iterationMs);
   const pace = copy(priority);
   let size = 0;
   while (state.nowMs < 30_000) {
@@ -60,8 +61,13 @@ async function copyRate(priority: Priority, putRate: number): Promise<number> {
 
 test("a rewrite takes its least share of a saturated member, unless something waits for it", async () => {
   expect(await copyRate("background", 1000)).toBeWithin(0.06 * 256_000, 0.08 * 256_000);
+  expect(await copyRate("requested", 1000)).toBeWithin(0.24 * 256_000, 0.26 * 256_000);
   expect(await copyRate("urgent", 1000)).toBeWithin(0.49 * 256_000, 0.51 * 256_000);
   expect(await copyRate("blocking", 1000)).toBe(256_000);
+});
+
+test("a requested rewrite gets its share although the other work of each iteration takes long", async () => {
+  expect(await copyRate("requested", 1000, 10)).toBeWithin(0.24 * 256_000, 0.26 * 256_000);
 });
 
 test("a rewrite copies twice as fast as clients write, so that it catches up", async () => {
