@@ -193,7 +193,7 @@ class WatchSession implements WatchOwner {
   /** Sends queued responses until the call applies backpressure. Returns the number of events sent. */
   #send(): number {
     const before = this.#stream.sentEventCount;
-    while (!this.#isBlocked) {
+    while (!this.#isBlocked && this.#stream.queuedSize > 0) {
       this.#isBlocked = this.#call.deferIfCrowded?.() ?? false;
       if (this.#isBlocked) break;
       const message = this.#meter.window === undefined ? this.#next() : this.#nextCounted(this.#meter.window);
@@ -205,13 +205,13 @@ class WatchSession implements WatchOwner {
   }
 
   #next(): Uint8Array | MessageBody | undefined {
-    const isShared = this.#stream.nextBlockSize >= this.#sharedSizeMin;
+    const isShared = this.#sharedSizeMin < Infinity && this.#stream.nextBlockSize >= this.#sharedSizeMin;
     return isShared || this.#call.budget.isTight ? this.#borrow() : this.#stream.next();
   }
 
   /** Takes the next response, and counts it for `keelson top` if it is in the sample. */
   #nextCounted(window: LoadWindow): Uint8Array | MessageBody | undefined {
-    const weight = this.#stream.queuedSize === 0 ? 0 : window.responses.next();
+    const weight = window.responses.next();
     if (weight === 0) return this.#next();
     const { nextRange: range, sentEventCount } = this.#stream;
     const keys = range === undefined ? [] : [subjectOfKeys(range.key, range.rangeEnd)];

@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { beginJob, jobOf, type JobState, type Steps } from "../../base/steps.ts";
 import {
   type ApplyError,
@@ -297,5 +298,6 @@ function* txnAccess(keyspace: Keyspace, caller: Caller, txn: TxnRequest): Steps<
 
 /** Copies a request's keys, because the call's buffer is reused after this turn. */
 function keep(request: RangeRequest): RangeRequest {
-  return { ...request, key: request.key.slice(), rangeEnd: request.rangeEnd.slice() };
+  const { key, rangeEnd } = request;
+  return { ...request, key: key.slice(), rangeEnd: rangeEnd.length === 0 ? EMPTY_BYTES : rangeEnd.slice() };
 }

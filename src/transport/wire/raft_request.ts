@@ -121,16 +121,19 @@ let blockUsed = 0;
 function takeBytes(size: number): Uint8Array {
   if (size > ENTRY_BLOCK_SIZE / 16) return uninitializedBytes(size);
   if (blockUsed + size > block.length) {
-    block = new Uint8Array(ENTRY_BLOCK_SIZE);
+    block = uninitializedBytes(ENTRY_BLOCK_SIZE);
     blockUsed = 0;
   }
   blockUsed += size;
   return block.subarray(blockUsed - size, blockUsed);
 }
 
+const entryReader = new WireReader(EMPTY_BYTES);
+
 /** Decodes one entry. Throws WireError if it is neither an InternalRaftRequest nor a bare v2 request. */
 export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
-  const reader = new WireReader(bytes);
+  const reader = entryReader;
+  reader.reset(bytes);
   const request: RaftRequest = { operation: 0, body: bytes, member: 0, sequence: 0, username: "", authRevision: 0 };
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
     const field = tag >>> 3;

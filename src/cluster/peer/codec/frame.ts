@@ -1,6 +1,7 @@
 /** The parts of every stream: big-endian integers of 8 bytes, and runs of bytes whose size such an integer gives. */
 
 import { BufferPool } from "../../../base/memory/buffer_pool.ts";
+import { uninitializedBytes } from "../../../base/memory/native_bytes.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { WireWriter } from "../../../base/varint.ts";
 import { CodecError } from "./error.ts";
@@ -76,7 +77,7 @@ export class FrameBuffer {
   /** Takes `chunk[start, end)`, the end of the frame. Returns the whole frame, which belongs to the caller. */
   take(chunk: Uint8Array, start: number, end: number): Uint8Array {
     // Entries may stay in memory for long, so a frame gets an array of exactly its size.
-    const frame = new Uint8Array(this.#length + end - start);
+    const frame = uninitializedBytes(this.#length + end - start);
     frame.set(chunk.subarray(start, end), this.#length);
     if (this.#length === 0) return frame;
     frame.set(this.#bytes.subarray(0, this.#length));
