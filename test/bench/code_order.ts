@@ -2,7 +2,8 @@
  * `npm run generate:order` writes src/build/code.order: the order in which a member first runs its functions. The
  * compiler puts them next to each other, which saves memory and cache misses. An outdated file only loses that gain.
  *
- * The recorded member starts, and serves the common calls of each protocol as the leader and as a follower. Needs Go.
+ * The recorded member starts, and serves the common calls of each protocol as the leader and as a follower. It believes
+ * that it has eight cores, so that its front threads serve TLS. Needs Go and a C compiler.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,6 +14,7 @@ import { Cluster } from "../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../interop/cluster/host.ts";
 import { programPath } from "../interop/tools.ts";
 import { executeOrThrow } from "../processes/execute.ts";
+import { seeingCores } from "./emulated_cores.ts";
 import { callLightly, watchLightly } from "./light_client.ts";
 import { benchmark } from "./measure.ts";
 
@@ -31,7 +33,8 @@ await buildExecutable(readFileSync(process.execPath), RECORDER, {
 const host = await TemporaryHost.create([RECORDER]);
 const recording = join(host.directory, "code.order");
 try {
-  const cluster = await Cluster.start(host, [{ wrapper: ["env", `BUN_AOT_ORDER_OUT=${recording}`] }, {}, {}], {
+  const wrapper = [...seeingCores(8, host.directory), `BUN_AOT_ORDER_OUT=${recording}`];
+  const cluster = await Cluster.start(host, [{ wrapper }, {}, {}], {
     tls: "mutual",
     flags: ["--http-keys", "--cors", ORIGIN],
   });
@@ -40,7 +43,7 @@ try {
   for (const leader of [recorded, other]) {
     if (await cluster.leader() !== leader) await cluster.moveLeader(leader);
     const overTls = [...clientTlsFlags(cluster.directory), "--clients=20", "--total=2000"];
-    for (const load of [["put"], ["range", "key"], ["lease-keepalive"]]) {
+    for (const load of [["put"], ["range", "key"], ["txn-put", "--val-size=4000"], ["lease-keepalive"]]) {
       await benchmark({ endpoint: recorded.secureUrl }, [...overTls, ...load]);
     }
     for (const method of ["Put", "Range", "Txn"] as const) await callLightly(target, method, CALL_COUNT);
