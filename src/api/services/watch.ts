@@ -3,7 +3,7 @@ import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch as BrowserWatch, WatchResponseSchema as BrowserResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import { MARKS_METADATA, marksText } from "../../base/history/marks.ts";
-import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
+import { type LastingLimit, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
 import {
   type MessageBody,
   ownError,
@@ -104,6 +104,8 @@ class WatchSession implements WatchOwner {
   readonly #caller: Caller;
   readonly #host: MemberHost;
   readonly #call: StreamCall;
+  /** The call's budget is read for each event, and would be reached through all of the call's interceptors. */
+  readonly #budget: MemoryBudget;
   readonly #stream: WatchStream;
   readonly #tenantWatchers: TenantWatchers;
   readonly #foreignWatchers: ForeignWatchers;
@@ -131,6 +133,7 @@ class WatchSession implements WatchOwner {
     this.#caller = caller;
     this.#host = host;
     this.#call = call;
+    this.#budget = call.budget;
     this.#sharedSizeMin = call.sharedSizeMin ?? Infinity;
     this.#resumesUntilMs = host.clock.monotonicMs() + RESUMING_MS;
     this.#watchers = new Reservation(call.budget, Use.LASTING);
@@ -192,26 +195,29 @@ class WatchSession implements WatchOwner {
 
   /** Sends queued responses until the call applies backpressure. Returns the number of events sent. */
   #send(): number {
-    const before = this.#stream.sentEventCount;
-    while (!this.#isBlocked && this.#stream.queuedSize > 0) {
-      this.#isBlocked = this.#call.deferIfCrowded?.() ?? false;
+    const call = this.#call;
+    const stream = this.#stream;
+    const { window } = this.#meter;
+    const before = stream.sentEventCount;
+    while (!this.#isBlocked) {
+      this.#isBlocked = call.deferIfCrowded?.() ?? false;
       if (this.#isBlocked) break;
-      const message = this.#meter.window === undefined ? this.#next() : this.#nextCounted(this.#meter.window);
+      const message = window === undefined ? this.#next() : this.#nextCounted(window);
       if (message === undefined) break;
-      const hasRoom = message instanceof Uint8Array ? this.#call.send(message) : this.#call.sendBody(message);
+      const hasRoom = message instanceof Uint8Array ? call.send(message) : call.sendBody(message);
       if (!hasRoom) this.#isBlocked = true;
     }
-    return this.#stream.sentEventCount - before;
+    return stream.sentEventCount - before;
   }
 
   #next(): Uint8Array | MessageBody | undefined {
     const isShared = this.#sharedSizeMin < Infinity && this.#stream.nextBlockSize >= this.#sharedSizeMin;
-    return isShared || this.#call.budget.isTight ? this.#borrow() : this.#stream.next();
+    return isShared || this.#budget.isTight ? this.#borrow() : this.#stream.next();
   }
 
   /** Takes the next response, and counts it for `keelson top` if it is in the sample. */
   #nextCounted(window: LoadWindow): Uint8Array | MessageBody | undefined {
-    const weight = window.responses.next();
+    const weight = this.#stream.queuedSize === 0 ? 0 : window.responses.next();
     if (weight === 0) return this.#next();
     const { nextRange: range, sentEventCount } = this.#stream;
     const keys = range === undefined ? [] : [subjectOfKeys(range.key, range.rangeEnd)];

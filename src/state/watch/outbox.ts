@@ -313,8 +313,12 @@ export class Outbox<R extends Recipient> {
     for (;;) {
       const item = this.#items.peek();
       if (item === undefined) return undefined;
-      if (item instanceof Block && item.copy?.isComplete === false) return this.#await(item.copy.wait);
-      const message = this.#give(item, this.#recipients.peek(), onReturned);
+      const recipient = this.#recipients.peek();
+      if (item instanceof Block) {
+        if (item.copy?.isComplete === false) return this.#await(item.copy.wait);
+        if (!recipient!.isAborted && !recipient!.isSuspended) return this.#giveBlock(item, recipient!, onReturned);
+      }
+      const message = this.#give(item, recipient);
       if (message !== undefined) return message;
     }
   }
@@ -354,20 +358,18 @@ export class Outbox<R extends Recipient> {
     });
   }
 
-  /** Returns the message for the oldest item, or undefined if the item was discarded. */
-  #give(
-    item: Block | LargeResponse | Uint8Array,
-    recipient: R | undefined,
-    onReturned: (() => void) | undefined,
-  ): Uint8Array | WatchBody | undefined {
+  /**
+   * Returns the message for the oldest item, or undefined if the item was discarded. `#next` has already handled the
+   * usual case, a block for a watcher that wants it.
+   */
+  #give(item: Block | LargeResponse | Uint8Array, recipient: R | undefined): Uint8Array | WatchBody | undefined {
     if (recipient?.isAborted === true) return this.#drop();
     // A client cannot discard the fragments that it has, so a response that has begun is completed.
     if (recipient?.isSuspended === true && !(item instanceof LargeResponse && item.hasBegun)) {
       return this.#withhold(item, recipient);
     }
-    if (item instanceof Block) return this.#giveBlock(item, recipient!, onReturned);
-    if (item instanceof LargeResponse) return this.#giveLarge(item, recipient!);
-    return this.#giveEncoded(item);
+    assert(!(item instanceof Block), "only an unwanted block is left");
+    return item instanceof LargeResponse ? this.#giveLarge(item, recipient!) : this.#giveEncoded(item);
   }
 
   #giveEncoded(message: Uint8Array): Uint8Array | undefined {
