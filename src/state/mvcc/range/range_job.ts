@@ -68,7 +68,7 @@ export class RangeJob {
     pinnedRevision: number = revision,
   ) {
     this.#state = state;
-    this.#loadKind = query.rangeEnd.length === 0 ? "point" : "scan";
+    this.#loadKind = query.rangeEnd.length === 0 ? "point" : "list";
     this.revision = revision;
     this.headerRevision = headerRevision;
     this.form = query.keysOnly ? RECORD_KEYS_ONLY : RECORD_FULL;

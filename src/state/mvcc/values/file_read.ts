@@ -83,7 +83,7 @@ export class FileRead {
   target: Uint8Array = EMPTY_BYTES;
   isStarted = false;
   isUrgent = false;
-  /** Whether the load has found few other rows near these in the file. */
+  /** Whether the read is for a list, which has few other rows near these in the file. */
   isScattered = false;
   readonly waiters: (() => void)[] = [];
 

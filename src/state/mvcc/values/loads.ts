@@ -34,10 +34,11 @@ const SCAN_READS_MAX = 8;
 const SCATTERED_READ_SIZE_MAX = 32 * 1024;
 
 /**
- * The values of a "point" load are read first, and may enter the cache. A "scan" load never causes an eviction. A
- * "verify" load reads the rows from the disk even if they are in memory, reports damage, and keeps nothing.
+ * The values of a "point" load are read first, and may enter the cache. A "scan" load never causes an eviction. A "list"
+ * load is the scan of a client's range, whose scattered values may also take the cache's free space. A "verify" load
+ * reads the rows from the disk even if they are in memory, reports damage, and keeps nothing.
  */
-export type LoadKind = "point" | "scan" | "verify";
+export type LoadKind = "point" | "scan" | "list" | "verify";
 
 export class Load {
   /** The total size in bytes of the evictable KeyValues that this load holds. */
@@ -115,7 +116,7 @@ export class Loads {
     const missing: HeldRow[] = [];
     for (let i = 0; i < rows.length; i++) this.#hold(load, rows[i], kind, missing);
     for (const read of this.#plan(missing, kind === "verify")) {
-      read.isScattered = read.size <= SCATTERED_READ_SIZE_MAX;
+      read.isScattered = kind === "list" && read.size <= SCATTERED_READ_SIZE_MAX;
       if (!read.isCheck && read.source.file.readCached(read.target, read.position)) this.#finish(read, undefined);
       else if (kind !== "point") this.#background.push(read);
     }

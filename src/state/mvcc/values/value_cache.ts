@@ -10,9 +10,9 @@
  *
  * Eviction sweeps one slab at a time, and reads nothing from the disk. Slabs that mostly hold outdated values go first;
  * then the oldest, from which HOT records move to the newest instead of leaving (FIFO with a second chance). Only point
- * reads set HOT, and a scan adds copies only of small or scattered records and only into free space, so it evicts
- * nothing. Records that no checkpoint has written cannot leave; they do not count towards the limit, or a burst of
- * writes would displace every hot value.
+ * reads set HOT. A scan adds copies only of small records, or of a list's scattered ones, and only into free space, so
+ * it evicts nothing. Records that no checkpoint has written cannot leave; they do not count towards the limit, or a
+ * burst of writes would displace every hot value.
  */
 
 import { COPIED, type HistoryChunk, HOT, STUB } from "../history_chunk.ts";

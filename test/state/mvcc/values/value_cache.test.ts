@@ -175,10 +175,13 @@ describe("small values", () => {
   });
 });
 
-test.each([
-  ["scattered over the file", 5, true],
-  ["adjacent in the file", 1, false],
-])("a scan of larger values that are %s caches only the scattered ones", (_where, stride, isCached) => {
+test.each(
+  [
+    ["a list caches larger values that are scattered over the file", "list", 5, true],
+    ["a list does not cache larger values that are adjacent in the file", "list", 1, false],
+    ["another scan, such as a rewrite's, caches no larger values", "scan", 5, false],
+  ] as const,
+)("%s", (_name, kind, stride, isCached) => {
   const { store: from, disk, rows } = filled(200, 400);
   const store = new Store();
   store.addFile(disk.file, new ValueLocations(), -1);
@@ -187,7 +190,7 @@ test.each([
   store.endBulkRestore(-1);
   disk.isCached = () => true;
   const scanned = numbers(40).map((i) => rows[i * stride]);
-  store.load(scanned, "scan", () => {}).release();
+  store.load(scanned, kind, () => {}).release();
   expect(scanned.map((row) => store.isInMemory(row))).toEqual(scanned.map(() => isCached));
 });
 
