@@ -11,6 +11,7 @@
  *   --steps 3,4,9      run only these steps of the life
  *   --without A,B      do not draw these options of setup.ts, such as "no locks"
  *   --subject COMMAND  test another executable
+ *   --hardened         test a build that aborts where one of the compiler's proofs is wrong
  *   --shrink M         minutes for removing steps from each kind of failure (default 10)
  *   --soak M           instead, run one cluster for M minutes, under steady load and a churn of users, watchers and leaders
  *   --plan             only print the plans
@@ -67,7 +68,15 @@
 import { basename, join, resolve } from "node:path";
 import { readOptions, refuse } from "../harness/options.ts";
 import { programPath } from "../interop/tools.ts";
-import { builtExecutable, CACHE_ROOT, jitExecutable, onPath, ROOT_USER, tierOf } from "../runner/mod.ts";
+import {
+  builtExecutable,
+  CACHE_ROOT,
+  hardenedExecutable,
+  jitExecutable,
+  onPath,
+  ROOT_USER,
+  tierOf,
+} from "../runner/mod.ts";
 import { isInconclusiveForbidden } from "../runner/starvation.ts";
 import { Coverage } from "./coverage.ts";
 import { Isolation, type Outcome } from "./isolation.ts";
@@ -93,6 +102,7 @@ const flags = readOptions({
   steps: { type: "string" },
   without: { type: "string" },
   subject: { type: "string" },
+  hardened: { type: "boolean" },
   shrink: { type: "string", default: "10" },
   soak: { type: "string" },
   plan: { type: "boolean" },
@@ -110,6 +120,9 @@ const without = (flags.without?.split(",") ?? [])
   .map((name) => isOption(name) ? name : refuse(`--without takes options of setup.ts, not "${name}"`));
 if (![undefined, "ci", "nightly"].includes(flags.tier)) refuse(`--tier is ci or nightly, not "${flags.tier}"`);
 if (!Number.isInteger(jobCount) || jobCount === 0) refuse(`--jobs takes a whole number from 1, not "${flags.jobs}"`);
+if (flags.hardened && flags.subject !== undefined) {
+  refuse("--hardened chooses the executable, so it excludes --subject");
+}
 if (flags.pairs && (flags.tier ?? flags.seeds ?? flags.steps ?? flags.without ?? flags.soak) !== undefined) {
   refuse("--pairs chooses the lives, so it excludes --tier, --seeds, --steps, --without and --soak");
 }
@@ -131,7 +144,7 @@ if (flags.plan) {
 }
 provide();
 if (flags.prepare) process.exit(0);
-const subject = (flags.subject ?? builtExecutable()).split(/\s+/)
+const subject = (flags.subject ?? (flags.hardened ? hardenedExecutable() : builtExecutable())).split(/\s+/)
   .map((word) => word.startsWith("./") ? resolve(word) : word);
 const isolation = new Isolation();
 process.exit(flags.soak === undefined ? await drill() : await runSoak(numberOf("soak", flags.soak)));

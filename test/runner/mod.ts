@@ -29,4 +29,11 @@ export { programOptions } from "./program_options.ts";
 export { MissingRequirement, onPath, type Requirement, ROOT_USER, runSetup, SetupFailure } from "./requirement.ts";
 export { TooSlow } from "./starvation.ts";
 export { COMMON_OPTIONS, runSuite } from "./suite.ts";
-export { buildSeeded, buildVariant, buildWithPreload, jitExecutable, type SeededFault } from "./variants.ts";
+export {
+  buildSeeded,
+  buildVariant,
+  buildWithPreload,
+  hardenedExecutable,
+  jitExecutable,
+  type SeededFault,
+} from "./variants.ts";

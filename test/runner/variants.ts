@@ -63,7 +63,21 @@ export function buildWithPreload(directory: string, script: string): string {
 
 /** The path of what `npm run build -- --jit` makes. It is built first unless it matches the sources. */
 export function jitExecutable(): string {
-  const directory = join(CACHE_ROOT, "jit");
-  installOnce(directory, sourceHash ??= hashSources(), () => void buildVariant(directory, () => {}, ["--jit"]));
+  return cachedVariant("jit", () => {}, ["--jit"]);
+}
+
+/** The path of an executable that aborts where one of the compiler's proofs is wrong, or an access is out of bounds. */
+export function hardenedExecutable(): string {
+  return cachedVariant("hardened", (sources) => {
+    const path = join(sources, "build", "executable.ts");
+    const parts = readFileSync(path, "utf8").split('"--aot",');
+    if (parts.length !== 2) throw new Error('src/build/executable.ts must list the option "--aot" exactly once');
+    writeFileSync(path, parts.join('"--aot", "--aot-harden=proof-checks,bounds-checks",'));
+  });
+}
+
+function cachedVariant(name: string, change: (sources: string) => void, flags: readonly string[] = []): string {
+  const directory = join(CACHE_ROOT, name);
+  installOnce(directory, sourceHash ??= hashSources(), () => void buildVariant(directory, change, flags));
   return join(directory, "dist", "keelson");
 }
