@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { sectionOf } from "../docs/page.ts";
 import { BREAKS } from "./breaks.ts";
 
-const unreleased = sectionOf(readFileSync("CHANGELOG.md", "utf8"), "Unreleased");
-const section = unreleased.split(/^### /m).find((part) => part.startsWith("Breaks\n")) ?? "";
+/** The first section has the changes since the last release. It is "Unreleased" until the version is set. */
+const newest = readFileSync("CHANGELOG.md", "utf8").split(/^## /m)[1];
+const section = newest.split(/^### /m).find((part) => part.startsWith("Breaks\n")) ?? "";
 const entries = section.split(/^- /m).slice(1).map((entry) => entry.replace(/\s+/g, " "));
 
 test("the changelog lists exactly the intended breaks", () => {
