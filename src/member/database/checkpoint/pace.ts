@@ -108,10 +108,6 @@ const SHARES_MIN: Readonly<Record<Priority, number>> = {
   background: SHARE_MIN,
 };
 
-function isAwaited(priority: Priority): boolean {
-  return priority === "urgent" || priority === "requested";
-}
-
 export interface CopyParts {
   readonly clock: Clock;
   readonly replica: Replica;
@@ -164,7 +160,8 @@ export class Copy extends Throttle implements WritePace {
 
   async turn(): Promise<void> {
     const given = this.#priority();
-    if (isAwaited(given) && ++this.#stepCount % AWAITED_STEPS_PER_TURN !== 0) return;
+    const isAwaited = given === "urgent" || given === "requested";
+    if (isAwaited && ++this.#stepCount % AWAITED_STEPS_PER_TURN !== 0) return;
     const priority = this.#copiedSize < LEAD * this.#grownSize ? "blocking" : given;
     await this.pause(SHARES_MIN[priority]);
     await this.#base.turn();
@@ -176,7 +173,7 @@ export class Copy extends Throttle implements WritePace {
 
   /** An idle member copies at full speed, unless its disk is so slow that the next write would wait long. */
   isGentle(): boolean {
-    const hasTimeToSpare = 2 * LEAD * this.#grownSize < this.#copiedSize && !isAwaited(this.#priority());
+    const hasTimeToSpare = 2 * LEAD * this.#grownSize < this.#copiedSize && this.#priority() !== "urgent";
     return hasTimeToSpare && (this.#grownSize > 0 || this.#isDiskSlow);
   }
 

@@ -116,3 +116,12 @@ test("a copy that follows a lagging WAL is gentle to its end, although no client
   pace.onProgress(1000, Infinity);
   expect([pace.isGentle(), pace.throttleWrites(1)]).toEqual([true, false]);
 });
+
+test("a requested rewrite is gentle too, since large syncs would delay the WAL on a disk of limited bandwidth", () => {
+  const { wal, copy } = world();
+  const pace = copy("requested");
+  pace.begin();
+  wal.writtenSize += 1000;
+  pace.onProgress(1 << 20, Infinity);
+  expect(pace.isGentle()).toBe(true);
+});
