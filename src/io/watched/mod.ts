@@ -6,17 +6,20 @@ import { type Condition, condition } from "../../base/conditions/condition.ts";
 /** Called when files that had loaded can no longer be loaded. It is called once for each change to the files. */
 export type OnBroken = (paths: readonly string[], reason: Error) => void;
 
-/** What this thread has last read from each pipe, and what the thread that started it had read. */
-const readPipes = new Map<string, Uint8Array>();
-let inheritedPipes: ReadonlyMap<string, Uint8Array> | undefined;
+/** The last valid contents of each group of files, by the group's joined paths. */
+export type FileContents = ReadonlyMap<string, readonly Uint8Array[]>;
 
-/** The contents of the pipes that this thread has read, for `inheritPipes` on a thread that needs the same files. */
-export function pipeContents(): ReadonlyMap<string, Uint8Array> {
-  return readPipes;
+const ownContents = new Map<string, readonly Uint8Array[]>();
+let inheritedContents: FileContents | undefined;
+
+/** The contents that this thread uses, for `inheritContents` on a thread that needs the same files. */
+export function contentsInUse(): FileContents {
+  return ownContents;
 }
 
-export function inheritPipes(contents: ReadonlyMap<string, Uint8Array>): void {
-  inheritedPipes = contents;
+/** Makes this thread begin with another's contents. The files may be pipes, or in the middle of a replacement. */
+export function inheritContents(contents: FileContents): void {
+  inheritedContents = contents;
 }
 
 /**
@@ -28,7 +31,7 @@ export class WatchedFiles<T> {
   readonly #read: (files: readonly Uint8Array[]) => T;
   readonly #onBroken: OnBroken;
   /** The contents of pipes, as in `--key <(command)`. A second read would find a pipe empty, or wait for a writer. */
-  readonly #piped = new Map<string, Uint8Array>(inheritedPipes);
+  readonly #piped = new Map<string, Uint8Array>();
   #stamp: string;
   #current: T;
   /** The files' fingerprint when they were last checked. It differs from `#stamp` while they cannot be read. */
@@ -47,8 +50,11 @@ export class WatchedFiles<T> {
     this.paths = paths;
     this.#read = read;
     this.#onBroken = onBroken;
-    this.#stamp = this.#checkedStamp = earlier === undefined ? this.#stampNow() : "";
-    this.#current = earlier ?? this.#readNow();
+    const inherited = inheritedContents?.get(paths.join("\0"));
+    inherited?.forEach((bytes, i) => this.#keepIfPiped(paths[i], bytes));
+    const first = earlier ?? (inherited && read(inherited));
+    this.#stamp = this.#checkedStamp = first === undefined ? this.#stampNow() : "";
+    this.#current = first ?? this.#readNow();
   }
 
   /** The latest valid value. It is the same object until the files change. This getter does not throw. */
@@ -90,14 +96,18 @@ export class WatchedFiles<T> {
   }
 
   #readNow(): T {
-    return this.#read(this.paths.map((path) => {
+    const contents = this.paths.map((path) => {
       const bytes = this.#piped.get(path) ?? readFileSync(path);
-      if (!statSync(path).isFile()) {
-        this.#piped.set(path, bytes);
-        readPipes.set(path, bytes);
-      }
+      this.#keepIfPiped(path, bytes);
       return bytes;
-    }));
+    });
+    const value = this.#read(contents);
+    ownContents.set(this.paths.join("\0"), contents);
+    return value;
+  }
+
+  #keepIfPiped(path: string, bytes: Uint8Array): void {
+    if (statSync(path, { throwIfNoEntry: false })?.isFile() === false) this.#piped.set(path, bytes);
   }
 
   /**

@@ -13,7 +13,7 @@ import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
 import type { Network, StreamAcceptor, TlsServer } from "../../io/net.ts";
 import { adoptConnection, loadSocketOptions, systemClock, systemNetwork, systemWaker } from "../../io/system/mod.ts";
 import { FrontRelay, Mirror } from "../../transport/rpc/relay/mod.ts";
-import { inheritPipes, namesUser, Security } from "../../transport/tls/mod.ts";
+import { inheritContents, namesUser, Security } from "../../transport/tls/mod.ts";
 import { consoleFiles } from "../console_page.ts";
 import type { Adoption, FrontSetup, Order, Report } from "./messages.ts";
 import { tellingOfChanges } from "./tls_files.ts";
@@ -58,10 +58,9 @@ systemClock.every(STATISTICS_INTERVAL_MS, async () => {
   report({ kind: "statistics", statistics });
 });
 
-/** Rejects if the TLS files cannot be read. */
 async function open(): Promise<Opened> {
   await loadSocketOptions();
-  inheritPipes(setup.pipes);
+  inheritContents(setup.files);
   // The audit log must not lose a refusal. There is at most one for each connection that the core thread has passed.
   const security = setup.security &&
     await Security.open(setup.security, log, "client", (refused) => report({ kind: "handshake refused", refused }));

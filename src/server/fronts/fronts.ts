@@ -13,7 +13,7 @@ import type { Metric } from "../../observability/prometheus/mod.ts";
 import type { Budget } from "../../transport/admission/mod.ts";
 import type { Method } from "../../transport/rpc/call/mod.ts";
 import { CoreRelay, Mirror, mirrorMemory, type RelayedServices } from "../../transport/rpc/relay/mod.ts";
-import { type CertificateUse, pipeContents, type RefusedHandshake, type Security } from "../../transport/tls/mod.ts";
+import { type CertificateUse, contentsInUse, type RefusedHandshake, type Security } from "../../transport/tls/mod.ts";
 import { Front } from "./front.ts";
 import type { FrontUrls, Report, StateOrder } from "./messages.ts";
 import { frontMetrics } from "./metrics.ts";
@@ -139,16 +139,14 @@ export class Fronts {
     return hasRoom || !this.#mayStartThread() ? least : this.#startThread() ?? least;
   }
 
-  /** A new thread reads the TLS files, so it cannot start while the others use the last good contents of one. */
   #mayStartThread(): boolean {
-    const { countMax, security } = this.#options;
-    if (this.#fronts.size >= countMax || systemClock.monotonicMs() < this.#mayStartMs) return false;
-    return security === undefined || security.fileConditions.length === 0;
+    return this.#fronts.size < this.#options.countMax && systemClock.monotonicMs() >= this.#mayStartMs;
   }
 
   /** Returns undefined if the system refuses another thread. */
   #startThread(): Front | undefined {
     const { urls, httpUrls, settings, tally, security, log } = this.#options;
+    this.lookAtFiles();
     const mirror = (this.#mirror ??= new Mirror(mirrorMemory())).memory;
     const setup = {
       urls,
@@ -157,7 +155,7 @@ export class Fronts {
       tally,
       mirror,
       security: security?.currentOptions,
-      pipes: pipeContents(),
+      files: contentsInUse(),
     };
     let front: Front;
     try {

@@ -8,7 +8,7 @@ import type { ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import type { DetachedConnection } from "../../io/net.ts";
 import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
-import type { CertificateUse, RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
+import type { CertificateUse, FileContents, RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 
 export type FrontUrls = Pick<ClientUrls, "urls" | "httpUrls">;
@@ -20,8 +20,8 @@ export interface FrontSetup extends FrontUrls {
   readonly tally: Tally;
   readonly settings: BudgetSettings;
   readonly security: SecurityOptions | undefined;
-  /** The TLS files that can be read only once. */
-  readonly pipes: ReadonlyMap<string, Uint8Array>;
+  /** What the core thread uses of the TLS files, which this thread may be unable to read. */
+  readonly files: FileContents;
   /** An integer in shared memory, which counts this thread's reports that the core thread has not read. */
   readonly unreadCount: Int32Array;
 }

@@ -40,5 +40,11 @@ export { SecretCredentials } from "./secret_credentials.ts";
 export { systemCas } from "./system_cas.ts";
 export { type CaBundle, commonNamesIn, PemError, watchCaBundle } from "./pem_files.ts";
 export { TrustAnchors, verifyServer } from "./verification.ts";
-export { brokenFileConditions, inheritPipes, pipeContents, WatchedFiles } from "../../io/watched/mod.ts";
+export {
+  brokenFileConditions,
+  contentsInUse,
+  type FileContents,
+  inheritContents,
+  WatchedFiles,
+} from "../../io/watched/mod.ts";
 export { makeCertificate } from "./self_signed.ts";

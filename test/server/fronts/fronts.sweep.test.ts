@@ -103,15 +103,6 @@ test("the first connection of a listener with TLS already goes to a thread", asy
   expect([await port.growTo(1), await port.growTo(3)]).toEqual([[1], [2, 1]]);
 }, 60_000);
 
-test("no thread starts while a TLS file is missing, and the main thread serves", async () => {
-  using files = await tlsFiles();
-  await using port = await open(2, files.security);
-  renameSync(files.key, `${files.key}.away`);
-  expect(await port.growTo(4)).toEqual([]);
-  renameSync(`${files.key}.away`, files.key);
-  expect(await port.growTo(5)).toEqual([1]);
-}, 60_000);
-
 test("a thread that cannot read the TLS files ends its connection, and not the process", async () => {
   using files = await tlsFiles();
   const { currentOptions } = files.security;
@@ -131,6 +122,17 @@ function probe(socket: Socket): Promise<string> {
   socket.write(PROBE);
   return new Promise((resolve) => socket.once("data", (data) => resolve(`${data}`)).once("close", () => resolve("")));
 }
+
+test.each([
+  ["missing", (key: string) => renameSync(key, `${key}.away`)],
+  ["half written", (key: string) => writeFileSync(key, readFileSync(key).subarray(0, 50))],
+])("a thread that starts while the key is %s serves with the last valid one", async (_, spoil) => {
+  using files = await tlsFiles();
+  await using port = await open(2, files.security);
+  spoil(files.key);
+  expect(await port.growTo(3)).toEqual([1]);
+  expect(await probe(port.sockets[2])).toStartWith("HTTP/1.1 ");
+}, 60_000);
 
 test("a thread gets the key that the main thread has read from a pipe", async () => {
   using files = await tlsFiles(true);
