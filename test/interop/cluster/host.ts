@@ -30,7 +30,7 @@ export function podContextOf(host: Host): PodContext {
 /** The host of a test that has no such context. */
 export class TemporaryHost implements Host {
   readonly directory: string;
-  readonly settings: Host["settings"];
+  readonly settings: { readonly subject: readonly string[]; readonly port: number };
   readonly #ports: number[];
   readonly #running: Running[] = [];
 
