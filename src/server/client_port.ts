@@ -21,7 +21,7 @@ import { type CertificateUse, namesUser, type RefusedHandshake, type Security } 
 import { consoleFiles } from "./console_page.ts";
 import { connectionsFor } from "./descriptors.ts";
 import { autoFrontCount } from "./front_count.ts";
-import { Fronts, tellingOfChanges } from "./fronts/mod.ts";
+import { Fronts } from "./fronts/mod.ts";
 import { withSharedPorts } from "./networks.ts";
 
 export class ClientPort {
@@ -63,7 +63,7 @@ export class ClientPort {
       const server = await ClientServer.open({
         ...where,
         network: config.socketReusePort ? withSharedPorts(systemNetwork) : systemNetwork,
-        security: security && tellingOfChanges(security, () => fronts.lookAtFiles()),
+        security,
         namesUser,
         budget,
         onConnectionRefused: () => tellConnectionRefused(budget, log),

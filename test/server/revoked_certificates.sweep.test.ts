@@ -64,6 +64,36 @@ test.each([0, 2])("with %d front threads, a CRL and a removed CA close connectio
   expect(openCounts()).toEqual([2, 0, 0]);
 }, 60_000);
 
+test("a revocation that one thread has seen holds on an idle thread after the CRL breaks", async () => {
+  const file = (name: string) => join(host.directory, `idle-${name}`);
+  const authority = await Authority.create("a CA");
+  const own = await authority.issue("server", { names: ["127.0.0.1"] });
+  const [leaked, good] = [await authority.issue("leaked"), await authority.issue("good")];
+  writeFileSync(file("server.crt"), own.certificate);
+  writeFileSync(file("server.key"), own.key);
+  writeFileSync(file("ca.crt"), authority.certificate);
+  writeFileSync(file("crl"), await authority.revoke());
+  const { members: [member] } = await Cluster.start(host, [{}], {
+    filePrefix: "idle-",
+    tls: "by flags",
+    flags: [
+      ...["--front-threads", "2", "--cert-file", file("server.crt"), "--key-file", file("server.key")],
+      ...["--trusted-ca-file", file("ca.crt"), "--client-crl-file", file("crl")],
+      ...["--peer-cert-file", file("server.crt"), "--peer-key-file", file("server.key")],
+    ],
+  });
+  const ofLeaked = await open(member.secureUrl, leaked);
+  writeFileSync(file("crl"), await authority.revoke(leaked));
+  await until(() => !ofLeaked.isOpen, "the revoked certificate's connection closes");
+  await delay(TRUST_LOOK_MS);
+  writeFileSync(file("crl"), "");
+  // Each connection that stays open sends the next one to the other thread.
+  for (let i = 0; i < 4; i++) {
+    await open(member.secureUrl, good);
+    expect(await open(member.secureUrl, leaked).then(() => "served", () => "refused")).toBe("refused");
+  }
+}, 60_000);
+
 test("the last step of a secret's rotation closes its connections, and the cluster continues", async () => {
   const cluster = await Cluster.start(host, [{}, {}, {}], { tls: "secret" });
   const old = readFileSync(cluster.secretFile, "utf8").trim();

@@ -6,10 +6,16 @@ import { type Condition, condition } from "../../base/conditions/condition.ts";
 /** Called when files that had loaded can no longer be loaded. It is called once for each change to the files. */
 export type OnBroken = (paths: readonly string[], reason: Error) => void;
 
-/** The last valid contents of each group of files, by the group's joined paths. */
-export type FileContents = ReadonlyMap<string, readonly Uint8Array[]>;
+interface GroupContents {
+  readonly files: readonly Uint8Array[];
+  /** Those of the files that are pipes, by path. */
+  readonly piped: ReadonlyMap<string, Uint8Array>;
+}
 
-const ownContents = new Map<string, readonly Uint8Array[]>();
+/** The last valid contents of each group of files, by the group's joined paths. */
+export type FileContents = ReadonlyMap<string, GroupContents>;
+
+const ownContents = new Map<string, GroupContents>();
 let inheritedContents: FileContents | undefined;
 
 /** The contents that this thread uses, for `inheritContents` on a thread that needs the same files. */
@@ -28,10 +34,12 @@ export function inheritContents(contents: FileContents): void {
  */
 export class WatchedFiles<T> {
   readonly paths: readonly string[];
+  /** Called whenever new contents take effect. */
+  onReloaded: (() => void) | undefined = undefined;
   readonly #read: (files: readonly Uint8Array[]) => T;
   readonly #onBroken: OnBroken;
   /** The contents of pipes, as in `--key <(command)`. A second read would find a pipe empty, or wait for a writer. */
-  readonly #piped = new Map<string, Uint8Array>();
+  readonly #piped: Map<string, Uint8Array>;
   #stamp: string;
   #current: T;
   /** The files' fingerprint when they were last checked. It differs from `#stamp` while they cannot be read. */
@@ -51,8 +59,8 @@ export class WatchedFiles<T> {
     this.#read = read;
     this.#onBroken = onBroken;
     const inherited = inheritedContents?.get(paths.join("\0"));
-    inherited?.forEach((bytes, i) => this.#keepIfPiped(paths[i], bytes));
-    const first = earlier ?? (inherited && read(inherited));
+    this.#piped = new Map(inherited?.piped);
+    const first = earlier ?? (inherited && read(inherited.files));
     this.#stamp = this.#checkedStamp = first === undefined ? this.#stampNow() : "";
     this.#current = first ?? this.#readNow();
   }
@@ -73,19 +81,15 @@ export class WatchedFiles<T> {
         this.#isInvalid = true;
       }
       this.#tell(stamp, error as Error);
+      return this.#current;
     }
+    this.onReloaded?.();
     return this.#current;
   }
 
   /** Whether the files were invalid or unreadable when they were last checked. */
   get isBroken(): boolean {
     return this.#isInvalid || this.#checkedStamp !== this.#stamp;
-  }
-
-  /** A fingerprint of the files as they were last read, valid or not. This getter reloads them if they have changed. */
-  get stamp(): string {
-    void this.current;
-    return this.#stamp;
   }
 
   #tell(stamp: string, error: Error): void {
@@ -96,18 +100,16 @@ export class WatchedFiles<T> {
   }
 
   #readNow(): T {
-    const contents = this.paths.map((path) => {
-      const bytes = this.#piped.get(path) ?? readFileSync(path);
-      this.#keepIfPiped(path, bytes);
-      return bytes;
-    });
-    const value = this.#read(contents);
-    ownContents.set(this.paths.join("\0"), contents);
+    const files = this.paths.map((path) => this.#piped.get(path) ?? this.#readFile(path));
+    const value = this.#read(files);
+    ownContents.set(this.paths.join("\0"), { files, piped: this.#piped });
     return value;
   }
 
-  #keepIfPiped(path: string, bytes: Uint8Array): void {
-    if (statSync(path, { throwIfNoEntry: false })?.isFile() === false) this.#piped.set(path, bytes);
+  #readFile(path: string): Uint8Array {
+    const bytes = readFileSync(path);
+    if (!statSync(path).isFile()) this.#piped.set(path, bytes);
+    return bytes;
   }
 
   /**

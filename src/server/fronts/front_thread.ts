@@ -16,7 +16,6 @@ import { FrontRelay, Mirror } from "../../transport/rpc/relay/mod.ts";
 import { inheritContents, namesUser, Security } from "../../transport/tls/mod.ts";
 import { consoleFiles } from "../console_page.ts";
 import type { Adoption, FrontSetup, Order, Report } from "./messages.ts";
-import { tellingOfChanges } from "./tls_files.ts";
 
 /** Log lines of one front that may wait for the core thread. Further ones are dropped, and counted. */
 const FRONT_REPORTS_MAX = 256;
@@ -64,6 +63,7 @@ async function open(): Promise<Opened> {
   // The audit log must not lose a refusal. There is at most one for each connection that the core thread has passed.
   const security = setup.security &&
     await Security.open(setup.security, log, "client", (refused) => report({ kind: "handshake refused", refused }));
+  security?.onFilesReloaded(() => report({ kind: "files changed" }));
   const network: Network = {
     ...systemNetwork,
     listen(_at, acceptor, tls) {
@@ -77,7 +77,7 @@ async function open(): Promise<Opened> {
     urls: setup.urls.filter(isTcp),
     httpUrls: setup.httpUrls.filter(isTcp),
     isGrpcApart: setup.httpUrls.length > 0,
-    security: security && tellingOfChanges(security, () => report({ kind: "files changed" })),
+    security,
     namesUser,
     budget,
     onAdoptedClosed(remoteAddress) {
@@ -99,7 +99,7 @@ async function obey(order: Order, { server, security }: Opened): Promise<void> {
         frontOptions(order.plan, relay, { descriptors: serviceDescriptors, log, files: consoleFiles }),
       );
     case "look at files":
-      return void security?.lookAtFiles();
+      return security?.lookAtFiles();
     case "outage":
       return server.setOutage(order.outage);
     case "stop":

@@ -65,6 +65,7 @@ export class Fronts {
   constructor(options: FrontsOptions) {
     this.#options = options;
     this.supervisor = new FrontSupervisor(this.#tasks, options.log);
+    options.security?.onFilesReloaded(() => this.#lookAtFiles());
     for (let i = 0; !options.isOnDemand && i < options.countMax; i++) this.#startThread();
   }
 
@@ -103,12 +104,6 @@ export class Fronts {
     for (const front of this.#fronts) front.tell(order);
   }
 
-  /** Makes all threads read the TLS files that have changed. */
-  lookAtFiles(): void {
-    this.#options.security?.lookAtFiles();
-    for (const front of this.#fronts) front.tell({ kind: "look at files" });
-  }
-
   /** Drains the threads, like `ClientServer.stop`. */
   async stop(deadlineMs: number): Promise<void> {
     this.#tasks.stop();
@@ -125,6 +120,12 @@ export class Fronts {
 
   metrics(): Metric[] {
     return this.#fronts.size === 0 ? [] : frontMetrics([...this.#fronts]);
+  }
+
+  /** Makes all threads read the TLS files that have changed. */
+  #lookAtFiles(): void {
+    this.#options.security?.lookAtFiles();
+    for (const front of this.#fronts) front.tell({ kind: "look at files" });
   }
 
   #chooseThread(): Front | undefined {
@@ -146,7 +147,7 @@ export class Fronts {
   /** Returns undefined if the system refuses another thread. */
   #startThread(): Front | undefined {
     const { urls, httpUrls, settings, tally, security, log } = this.#options;
-    this.lookAtFiles();
+    this.#lookAtFiles();
     const mirror = (this.#mirror ??= new Mirror(mirrorMemory())).memory;
     const setup = {
       urls,
@@ -200,7 +201,7 @@ export class Fronts {
       case "handshake refused":
         return onHandshakeRefused?.(report.refused);
       case "files changed":
-        return this.lookAtFiles();
+        return this.#lookAtFiles();
       case "statistics":
         front.statistics = report.statistics;
         return;

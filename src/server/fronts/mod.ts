@@ -12,8 +12,7 @@
  *    pause of the process, does not.
  * 5. Fronts end with their member, whose stop waits only a limited time for them.
  *
- * Read: messages, fronts and front (the core thread's side), supervisor, front_thread, tls_files, metrics.
+ * Read: messages, fronts and front (the core thread's side), supervisor, front_thread, metrics.
  */
 export { Fronts } from "./fronts.ts";
 export { frontMetrics } from "./metrics.ts";
-export { tellingOfChanges } from "./tls_files.ts";

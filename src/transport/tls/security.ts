@@ -111,7 +111,6 @@ export class Security {
   #systemCas: string | undefined;
   /** The parsed form of the CA bundle that was used last. */
   #trust: { readonly bundle: string; readonly anchors: TrustAnchors } | undefined;
-  #filesFingerprint = "";
   /** The name that servers' certificates must hold on outgoing connections. If undefined, it is the dialed host. */
   #serverName: string | undefined;
   /** Cached server settings by certificate. The network layer detects changes by comparing object identity. */
@@ -275,11 +274,17 @@ export class Security {
     this.#derived?.close();
   }
 
-  /** Reads the files that have changed. Returns whether any has since the last call. */
-  lookAtFiles(): boolean {
-    const before = this.#filesFingerprint;
-    this.#filesFingerprint = [this.#server, this.#caBundle, this.#revoked].map((files) => files?.stamp).join();
-    return this.#filesFingerprint !== before;
+  /** Reads the files that have changed. */
+  lookAtFiles(): void {
+    for (const files of this.#serverFiles) void files.current;
+  }
+
+  /**
+   * Calls `listener` whenever a changed file takes effect, so that other threads can read it too. If the file breaks
+   * later, a thread that had not read it would accept a certificate that this one knows to be revoked.
+   */
+  onFilesReloaded(listener: () => void): void {
+    for (const files of this.#serverFiles) files.onReloaded = listener;
   }
 
   /** Returns the expiry of each certificate file. */
@@ -344,6 +349,11 @@ export class Security {
     if (revoked.size > 0) checkChain(certificates, { commonNames: [], hostNames: [], revoked });
     const isVerified = usage === "client" || !this.options.isSelfSigned;
     if (bundle !== undefined && isVerified) this.#anchorsOf(bundle).verifyAgain(certificates, usage);
+  }
+
+  /** The files that a listening socket uses. */
+  get #serverFiles(): WatchedFiles<unknown>[] {
+    return [this.#server, this.#caBundle, this.#revoked].filter((files) => files !== undefined);
   }
 
   get #serverPair(): KeyPair | undefined {

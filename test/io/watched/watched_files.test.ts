@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { WatchedFiles } from "../../../src/io/watched/mod.ts";
+import { contentsInUse, inheritContents, WatchedFiles } from "../../../src/io/watched/mod.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 
 let directory: string;
@@ -81,4 +81,49 @@ test("a key from a pipe stays in use when its certificate is renewed", async () 
   } finally {
     writer.kill();
   }
+});
+
+test("every reload is announced once, and a failed one is not", () => {
+  const files = new WatchedFiles([path], textOf, onBroken);
+  const announced: string[] = [];
+  files.onReloaded = () => void announced.push(files.current);
+  writeFileSync(path, "newer");
+  expect([files.current, files.current]).toEqual(["newer", "newer"]);
+  rmSync(path);
+  expect([files.current, announced]).toEqual(["newer", ["newer"]]);
+});
+
+/** Opens the files as a thread does that starts now. */
+function openInherited(paths: string[], read: (files: readonly Uint8Array[]) => string) {
+  inheritContents(structuredClone(contentsInUse()));
+  try {
+    return new WatchedFiles(paths, read, onBroken);
+  } finally {
+    inheritContents(new Map());
+  }
+}
+
+test.each([
+  ["missing", () => {}],
+  ["a directory", () => mkdirSync(path)],
+  ["a link to itself", () => symlinkSync(path, path)],
+])("a thread that starts while a file is %s has the last valid contents, and later ones", (_, spoil) => {
+  new WatchedFiles([path], textOf, onBroken);
+  rmSync(path);
+  spoil();
+  const files = openInherited([path], textOf);
+  expect([files.current, files.isBroken]).toEqual(["old", true]);
+  rmSync(path, { recursive: true, force: true });
+  writeFileSync(path, "newer");
+  expect([files.current, files.isBroken]).toEqual(["newer", false]);
+});
+
+test("a thread that starts after a pipe was removed still reloads the file beside it", () => {
+  const pipe = join(directory, "pipe");
+  symlinkSync("/dev/null", pipe);
+  new WatchedFiles([path, pipe], textOf, onBroken);
+  rmSync(pipe);
+  const files = openInherited([path, pipe], textOf);
+  writeFileSync(path, "newer");
+  expect([files.current, told]).toEqual(["newer", []]);
 });
