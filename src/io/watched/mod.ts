@@ -6,27 +6,24 @@ import { type Condition, condition } from "../../base/conditions/condition.ts";
 /** Called when files that had loaded can no longer be loaded. It is called once for each change to the files. */
 export type OnBroken = (paths: readonly string[], reason: Error) => void;
 
-interface GroupContents {
+/** Valid contents of a group of files, in a form that can be sent to another thread. */
+export interface FileContents {
   readonly files: readonly Uint8Array[];
   /** Those of the files that are pipes, by path. */
   readonly piped: ReadonlyMap<string, Uint8Array>;
+  /** The files' fingerprint when they were read. */
+  readonly stamp: string;
+  /** When they were read. It exceeds that of the contents which they replaced, even if the clock was set back. */
+  readonly readMs: number;
 }
 
-/** The last valid contents of each group of files, by the group's joined paths. */
-export type FileContents = ReadonlyMap<string, GroupContents>;
-
-const ownContents = new Map<string, GroupContents>();
-let inheritedContents: FileContents | undefined;
-
-/** The contents that this thread uses, for `inheritContents` on a thread that needs the same files. */
-export function contentsInUse(): FileContents {
-  return ownContents;
+/** What to begin with instead of reading the files, which may be pipes, or in the middle of a replacement. */
+export interface Earlier<T> {
+  readonly value?: T | undefined;
+  readonly contents?: FileContents | undefined;
 }
 
-/** Makes this thread begin with another's contents. The files may be pipes, or in the middle of a replacement. */
-export function inheritContents(contents: FileContents): void {
-  inheritedContents = contents;
-}
+const NO_CONTENTS: FileContents = { files: [], piped: new Map(), stamp: "", readMs: 0 };
 
 /**
  * A value that is parsed from several files, such as a certificate and its key, and reloaded when they change. Invalid
@@ -34,7 +31,7 @@ export function inheritContents(contents: FileContents): void {
  */
 export class WatchedFiles<T> {
   readonly paths: readonly string[];
-  /** Called whenever new contents take effect. */
+  /** Called whenever this object has read new valid contents. */
   onReloaded: (() => void) | undefined = undefined;
   readonly #read: (files: readonly Uint8Array[]) => T;
   readonly #onBroken: OnBroken;
@@ -42,6 +39,7 @@ export class WatchedFiles<T> {
   readonly #piped: Map<string, Uint8Array>;
   #stamp: string;
   #current: T;
+  #contents: FileContents;
   /** The files' fingerprint when they were last checked. It differs from `#stamp` while they cannot be read. */
   #checkedStamp: string;
   #isInvalid = false;
@@ -52,17 +50,36 @@ export class WatchedFiles<T> {
 
   /**
    * Loads the files and parses them with `read`. Throws what `read` throws, or a system error with the path of an
-   * unreadable file. With `earlier`, it begins with that value, and treats the files as changed.
+   * unreadable file. With an `earlier` value or contents, it reads the files only at their first use.
    */
-  constructor(paths: readonly string[], read: (files: readonly Uint8Array[]) => T, onBroken: OnBroken, earlier?: T) {
+  constructor(
+    paths: readonly string[],
+    read: (files: readonly Uint8Array[]) => T,
+    onBroken: OnBroken,
+    earlier: Earlier<T> = {},
+  ) {
     this.paths = paths;
     this.#read = read;
     this.#onBroken = onBroken;
-    const inherited = inheritedContents?.get(paths.join("\0"));
-    this.#piped = new Map(inherited?.piped);
-    const first = earlier ?? (inherited && read(inherited.files));
-    this.#stamp = this.#checkedStamp = first === undefined ? this.#stampNow() : "";
-    this.#current = first ?? this.#readNow();
+    this.#contents = earlier.contents ?? NO_CONTENTS;
+    this.#piped = new Map(this.#contents.piped);
+    const first = earlier.value ?? (earlier.contents && read(earlier.contents.files));
+    this.#current = first ?? this.#readNow(this.#stampNow());
+    this.#stamp = this.#checkedStamp = this.#contents.stamp;
+  }
+
+  /** The contents that are in use. This getter does not look at the files. */
+  get contents(): FileContents {
+    return this.#contents;
+  }
+
+  /** Uses what another thread has read from the same files, unless the present contents are as new. */
+  adopt(contents: FileContents): void {
+    if (contents.stamp === this.#contents.stamp || contents.readMs < this.#contents.readMs) return;
+    this.#current = this.#read(contents.files);
+    this.#contents = contents;
+    this.#stamp = this.#checkedStamp = contents.stamp;
+    this.#isInvalid = false;
   }
 
   /** The latest valid value. It is the same object until the files change. This getter does not throw. */
@@ -70,7 +87,7 @@ export class WatchedFiles<T> {
     const stamp = this.#checkedStamp = this.#stampNow();
     if (stamp === this.#stamp) return this.#current;
     try {
-      this.#current = this.#readNow();
+      this.#current = this.#readNow(stamp);
       this.#stamp = stamp;
       this.#isInvalid = false;
     } catch (error) {
@@ -99,10 +116,11 @@ export class WatchedFiles<T> {
     this.#onBroken(this.paths, error);
   }
 
-  #readNow(): T {
+  #readNow(stamp: string): T {
+    const readMs = Math.max(Date.now(), this.#contents.readMs + 1);
     const files = this.paths.map((path) => this.#piped.get(path) ?? this.#readFile(path));
     const value = this.#read(files);
-    ownContents.set(this.paths.join("\0"), { files, piped: this.#piped });
+    this.#contents = { files, piped: this.#piped, stamp, readMs };
     return value;
   }
 

@@ -13,7 +13,7 @@ import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
 import type { Network, StreamAcceptor, TlsServer } from "../../io/net.ts";
 import { adoptConnection, loadSocketOptions, systemClock, systemNetwork, systemWaker } from "../../io/system/mod.ts";
 import { FrontRelay, Mirror } from "../../transport/rpc/relay/mod.ts";
-import { inheritContents, namesUser, Security } from "../../transport/tls/mod.ts";
+import { namesUser, Security } from "../../transport/tls/mod.ts";
 import { consoleFiles } from "../console_page.ts";
 import type { Adoption, FrontSetup, Order, Report } from "./messages.ts";
 
@@ -59,11 +59,10 @@ systemClock.every(STATISTICS_INTERVAL_MS, async () => {
 
 async function open(): Promise<Opened> {
   await loadSocketOptions();
-  inheritContents(setup.files);
   // The audit log must not lose a refusal. There is at most one for each connection that the core thread has passed.
   const security = setup.security &&
     await Security.open(setup.security, log, "client", (refused) => report({ kind: "handshake refused", refused }));
-  security?.onFilesReloaded(() => report({ kind: "files changed" }));
+  security?.onFilesReloaded((contents) => report({ kind: "files changed", contents }));
   const network: Network = {
     ...systemNetwork,
     listen(_at, acceptor, tls) {
@@ -98,8 +97,8 @@ async function obey(order: Order, { server, security }: Opened): Promise<void> {
       return server.start(
         frontOptions(order.plan, relay, { descriptors: serviceDescriptors, log, files: consoleFiles }),
       );
-    case "look at files":
-      return security?.lookAtFiles();
+    case "files changed":
+      return security?.adopt(order.contents);
     case "outage":
       return server.setOutage(order.outage);
     case "stop":

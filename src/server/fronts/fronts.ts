@@ -13,7 +13,12 @@ import type { Metric } from "../../observability/prometheus/mod.ts";
 import type { Budget } from "../../transport/admission/mod.ts";
 import type { Method } from "../../transport/rpc/call/mod.ts";
 import { CoreRelay, Mirror, mirrorMemory, type RelayedServices } from "../../transport/rpc/relay/mod.ts";
-import { type CertificateUse, contentsInUse, type RefusedHandshake, type Security } from "../../transport/tls/mod.ts";
+import {
+  type CertificateUse,
+  type RefusedHandshake,
+  type Security,
+  type TlsContents,
+} from "../../transport/tls/mod.ts";
 import { Front } from "./front.ts";
 import type { FrontUrls, Report, StateOrder } from "./messages.ts";
 import { frontMetrics } from "./metrics.ts";
@@ -65,7 +70,7 @@ export class Fronts {
   constructor(options: FrontsOptions) {
     this.#options = options;
     this.supervisor = new FrontSupervisor(this.#tasks, options.log);
-    options.security?.onFilesReloaded(() => this.#lookAtFiles());
+    options.security?.onFilesReloaded((contents) => this.#shareFiles(contents));
     for (let i = 0; !options.isOnDemand && i < options.countMax; i++) this.#startThread();
   }
 
@@ -122,10 +127,10 @@ export class Fronts {
     return this.#fronts.size === 0 ? [] : frontMetrics([...this.#fronts]);
   }
 
-  /** Makes all threads read the TLS files that have changed. */
-  #lookAtFiles(): void {
-    this.#options.security?.lookAtFiles();
-    for (const front of this.#fronts) front.tell({ kind: "look at files" });
+  /** Gives all threads the TLS files that one of them has reloaded. */
+  #shareFiles(contents: TlsContents): void {
+    this.#options.security?.adopt(contents);
+    for (const front of this.#fronts) front.tell({ kind: "files changed", contents });
   }
 
   #chooseThread(): Front | undefined {
@@ -147,7 +152,6 @@ export class Fronts {
   /** Returns undefined if the system refuses another thread. */
   #startThread(): Front | undefined {
     const { urls, httpUrls, settings, tally, security, log } = this.#options;
-    this.#lookAtFiles();
     const mirror = (this.#mirror ??= new Mirror(mirrorMemory())).memory;
     const setup = {
       urls,
@@ -156,7 +160,6 @@ export class Fronts {
       tally,
       mirror,
       security: security?.currentOptions,
-      files: contentsInUse(),
     };
     let front: Front;
     try {
@@ -201,7 +204,7 @@ export class Fronts {
       case "handshake refused":
         return onHandshakeRefused?.(report.refused);
       case "files changed":
-        return this.#lookAtFiles();
+        return this.#shareFiles(report.contents);
       case "statistics":
         front.statistics = report.statistics;
         return;

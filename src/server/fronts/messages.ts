@@ -8,7 +8,7 @@ import type { ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import type { DetachedConnection } from "../../io/net.ts";
 import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
-import type { CertificateUse, FileContents, RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
+import type { CertificateUse, RefusedHandshake, SecurityOptions, TlsContents } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 
 export type FrontUrls = Pick<ClientUrls, "urls" | "httpUrls">;
@@ -20,8 +20,6 @@ export interface FrontSetup extends FrontUrls {
   readonly tally: Tally;
   readonly settings: BudgetSettings;
   readonly security: SecurityOptions | undefined;
-  /** What the core thread uses of the TLS files, which this thread may be unable to read. */
-  readonly files: FileContents;
   /** An integer in shared memory, which counts this thread's reports that the core thread has not read. */
   readonly unreadCount: Int32Array;
 }
@@ -41,17 +39,23 @@ export interface Adoption {
   readonly isNewcomer: boolean;
 }
 
+/** Reported by the thread that has reloaded a TLS file, and passed on to all, since the file may break again. */
+interface FilesChange {
+  readonly kind: "files changed";
+  readonly contents: TlsContents;
+}
+
 export type Order =
   | StateOrder
   | Adoption
-  | { readonly kind: "look at files" }
+  | FilesChange
   | { readonly kind: "stop"; readonly deadlineMs: number };
 
 export type Report =
   | { readonly kind: "cannot serve"; readonly reason: string }
   | { readonly kind: "closed"; readonly remoteAddress: string }
   | { readonly kind: "stopped" }
-  | { readonly kind: "files changed" }
+  | FilesChange
   | { readonly kind: "statistics"; readonly statistics: FrontMetrics }
   | {
     readonly kind: "log";

@@ -33,18 +33,12 @@ export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
 export { type ClientPaths, watchClientFiles } from "./client_files.ts";
 export { type CertificateUse, clientCertificateCondition } from "./client_certificates.ts";
 export { bundleExpiry, byLastCa, type Expiry } from "./expiry.ts";
-export { type RefusedHandshake, Security, type SecurityOptions } from "./security.ts";
+export { type RefusedHandshake, Security, type SecurityOptions, type TlsContents } from "./security.ts";
 export { derivedBundle, DerivedCa, isDerivedCaName } from "./derived_ca.ts";
 export { exposureOf, newSecret, secretPathProblem, type Secrets, watchSecrets } from "./secret.ts";
 export { SecretCredentials } from "./secret_credentials.ts";
 export { systemCas } from "./system_cas.ts";
 export { type CaBundle, commonNamesIn, PemError, watchCaBundle } from "./pem_files.ts";
 export { TrustAnchors, verifyServer } from "./verification.ts";
-export {
-  brokenFileConditions,
-  contentsInUse,
-  type FileContents,
-  inheritContents,
-  WatchedFiles,
-} from "../../io/watched/mod.ts";
+export { brokenFileConditions, WatchedFiles } from "../../io/watched/mod.ts";
 export { makeCertificate } from "./self_signed.ts";

@@ -6,7 +6,7 @@ import { attempt } from "../../base/errors/attempt.ts";
 import type { Logger } from "../../io/log.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { type PemReading, STRICT } from "./pem_reading.ts";
-import { type OnBroken, WatchedFiles } from "../../io/watched/mod.ts";
+import { type FileContents, type OnBroken, WatchedFiles } from "../../io/watched/mod.ts";
 
 export interface KeyPair {
   /** The certificate in PEM, optionally followed by intermediate CAs. */
@@ -33,12 +33,13 @@ export function watchKeyPair(
   keyPath: string,
   onBroken: OnBroken,
   reading: PemReading = STRICT,
+  contents?: FileContents,
 ): WatchedFiles<KeyPair> | undefined {
   if ((certificatePath === "") !== (keyPath === "")) {
     throw new Error(`KeyFile and CertFile must both be present[key: ${keyPath}, cert: ${certificatePath}]`);
   }
   if (certificatePath === "") return undefined;
-  return new WatchedFiles([certificatePath, keyPath], ([certificateFile, keyFile]) => {
+  const read = ([certificateFile, keyFile]: readonly Uint8Array[]): KeyPair => {
     const certificate = reading.chain(textOf(certificateFile));
     const key = reading.key(textOf(keyFile));
     const [first] = certificatesIn(certificate);
@@ -51,7 +52,8 @@ export function watchKeyPair(
     if (!isOfKey) throw new PemError(`tls: private key does not match public key (${keyPath}, ${certificatePath})`);
     checkUsable({ cert: certificate, key }, certificatePath);
     return { certificate, key, own: readCertificate(first) };
-  }, onBroken);
+  };
+  return new WatchedFiles([certificatePath, keyPath], read, onBroken, { contents });
 }
 
 export interface CaBundle {
@@ -60,21 +62,28 @@ export interface CaBundle {
   readonly certificates: readonly Certificate[];
 }
 
+interface CaBundleOptions {
+  readonly reading?: PemReading;
+  readonly mayBeEmpty?: boolean;
+  readonly contents?: FileContents | undefined;
+}
+
 /** Returns undefined if the path is empty. Throws if the file cannot be used. */
 export function watchCaBundle(
   path: string,
   onBroken: OnBroken,
-  { reading = STRICT, mayBeEmpty = false }: { reading?: PemReading; mayBeEmpty?: boolean } = {},
+  { reading = STRICT, mayBeEmpty = false, contents }: CaBundleOptions = {},
 ): WatchedFiles<CaBundle> | undefined {
   if (path === "") return undefined;
-  return new WatchedFiles([path], ([file]) => {
+  const read = ([file]: readonly Uint8Array[]): CaBundle => {
     const bundle = reading.bundle(textOf(file));
     const certificates = attempt(() => certificatesIn(bundle).map(readCertificate));
     if (certificates === undefined) throw new PemError(`a certificate in ${path} is damaged`);
     if (certificates.length > 0) checkUsable({ ca: bundle }, path);
     else if (!mayBeEmpty) throw new PemError(`no CA certificate in ${path}`);
     return { bundle, certificates };
-  }, onBroken);
+  };
+  return new WatchedFiles([path], read, onBroken, { contents });
 }
 
 /**

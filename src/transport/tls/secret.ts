@@ -67,7 +67,7 @@ export function watchSecrets(path: string, onBroken: OnBroken, inUse?: Secrets):
   const problem = secretPathProblem(path);
   if (problem !== undefined) throw new Error(problem);
   try {
-    return new WatchedFiles([path], ([file]) => readSecrets(file), onBroken, inUse);
+    return new WatchedFiles([path], ([file]) => readSecrets(file), onBroken, { value: inUse });
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     throw new Error(`--secret-file ${path}: ${code === "ENOENT" ? "no such file or directory" : message}`);

@@ -78,7 +78,7 @@ export class SecretCredentials {
     this.#role = role;
     this.#log = log;
     // A pipe, as in `--secret-file <(command)`, can be read only once.
-    if (role !== "caller" && attempt(() => statSync(identity.file).isFile()) === false) {
+    if (role !== "caller" && inUse === undefined && attempt(() => statSync(identity.file).isFile()) === false) {
       throw new Error(`--secret-file ${identity.file}: must be a regular file, because a member reads it again`);
     }
     this.#secrets = watchSecrets(identity.file, ([path], error) => {

@@ -36,7 +36,13 @@ import { readRevocationList } from "./revocation_list.ts";
 import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
 import { systemCas } from "./system_cas.ts";
 import { TrustAnchors } from "./verification.ts";
-import { brokenFileConditions, WatchedFiles } from "../../io/watched/mod.ts";
+import { brokenFileConditions, type FileContents, WatchedFiles } from "../../io/watched/mod.ts";
+
+const FILE_ROLES = ["server", "client", "caBundle", "revoked"] as const;
+type FileRole = typeof FILE_ROLES[number];
+
+/** The contents of the TLS files that one thread uses, for another thread with the same options. */
+export type TlsContents = Partial<Record<FileRole, FileContents | undefined>>;
 
 /** An empty path means that the file is not configured. */
 export interface SecurityOptions {
@@ -77,6 +83,8 @@ export interface SecurityOptions {
   readonly versionMax: TlsVersion;
   /** An OpenSSL cipher list, or undefined for the runtime's default. */
   readonly ciphers: string | undefined;
+  /** What to begin with instead of reading the files. */
+  readonly contents?: TlsContents;
 }
 
 /** A handshake that failed because of the other side's certificate or TLS parameters. */
@@ -138,7 +146,7 @@ export class Security {
     assert((options.secret === undefined) === (derived === undefined), "a secret is opened by Security.open");
     this.#derived = derived;
     const { certificateFile, keyFile, clientCertificateFile, clientKeyFile, caFile, revocationFile } = options;
-    const { commonNames, hostNames } = options;
+    const { commonNames, hostNames, contents = {} } = options;
     this.options = options;
     this.#log = log;
     this.#endpoint = endpoint;
@@ -151,14 +159,15 @@ export class Security {
     });
     const onBroken = warningOfBroken(log);
     const reading = options.isLenient ? LENIENT : STRICT;
-    this.#server = watchKeyPair(certificateFile, keyFile, onBroken, reading);
+    this.#server = watchKeyPair(certificateFile, keyFile, onBroken, reading, contents.server);
     if ((clientCertificateFile === "") !== (clientKeyFile === "")) {
       throw new Error(
         "ClientKeyFile and ClientCertFile must both be present or both absent: " +
           `key: ${clientKeyFile}, cert: ${clientCertificateFile}]`,
       );
     }
-    this.#client = watchKeyPair(clientCertificateFile, clientKeyFile, onBroken, reading) ?? this.#server;
+    this.#client = watchKeyPair(clientCertificateFile, clientKeyFile, onBroken, reading, contents.client) ??
+      this.#server;
     if (commonNames.length > 0 && hostNames.length > 0) {
       throw new Error(
         `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${
@@ -166,9 +175,10 @@ export class Security {
         })`,
       );
     }
-    this.#caBundle = watchCaBundle(caFile, onBroken, { reading });
+    this.#caBundle = watchCaBundle(caFile, onBroken, { reading, contents: contents.caBundle });
     if (revocationFile !== "") {
-      this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), onBroken);
+      const earlier = { contents: contents.revoked };
+      this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), onBroken, earlier);
     }
     if (derived !== undefined && this.#server?.current.own.dnsNames.length === 0) {
       throw new Error(
@@ -259,14 +269,14 @@ export class Security {
     const secret = this.#derived?.condition;
     return [
       ...secret ? [secret] : [],
-      ...brokenFileConditions([this.#server, this.#client, this.#caBundle, this.#revoked]),
+      ...brokenFileConditions(Object.values(this.#files)),
     ];
   }
 
-  /** The options with which another thread opens an equal configuration. They have the secrets that are in use now. */
+  /** The options with which another thread opens an equal configuration. They have the secrets and files that are in use now. */
   get currentOptions(): SecurityOptions {
     const secret = this.#derived && { ...this.options.secret!, inUse: this.#derived.current.secrets };
-    return { ...this.options, secret };
+    return { ...this.options, secret, contents: this.contents };
   }
 
   /** Stops renewing the certificate from a secret. */
@@ -274,17 +284,23 @@ export class Security {
     this.#derived?.close();
   }
 
-  /** Reads the files that have changed. */
-  lookAtFiles(): void {
-    for (const files of this.#serverFiles) void files.current;
+  get contents(): TlsContents {
+    return Object.fromEntries(FILE_ROLES.map((role) => [role, this.#files[role]?.contents]));
+  }
+
+  /** Uses those of another thread's contents that are newer. */
+  adopt(contents: TlsContents): void {
+    for (const role of FILE_ROLES) if (contents[role] !== undefined) this.#files[role]?.adopt(contents[role]);
   }
 
   /**
-   * Calls `listener` whenever a changed file takes effect, so that other threads can read it too. If the file breaks
-   * later, a thread that had not read it would accept a certificate that this one knows to be revoked.
+   * Calls `listener` whenever this thread has read a changed file, so that other threads can `adopt` it. If the file
+   * breaks later, a thread that had not read it would accept a certificate that this one knows to be revoked.
    */
-  onFilesReloaded(listener: () => void): void {
-    for (const files of this.#serverFiles) files.onReloaded = listener;
+  onFilesReloaded(listener: (contents: TlsContents) => void): void {
+    for (const files of Object.values(this.#files)) {
+      if (files !== undefined) files.onReloaded = () => listener(this.contents);
+    }
   }
 
   /** Returns the expiry of each certificate file. */
@@ -351,9 +367,8 @@ export class Security {
     if (bundle !== undefined && isVerified) this.#anchorsOf(bundle).verifyAgain(certificates, usage);
   }
 
-  /** The files that a listening socket uses. */
-  get #serverFiles(): WatchedFiles<unknown>[] {
-    return [this.#server, this.#caBundle, this.#revoked].filter((files) => files !== undefined);
+  get #files(): Record<FileRole, WatchedFiles<unknown> | undefined> {
+    return { server: this.#server, client: this.#client, caBundle: this.#caBundle, revoked: this.#revoked };
   }
 
   get #serverPair(): KeyPair | undefined {

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { contentsInUse, inheritContents, WatchedFiles } from "../../../src/io/watched/mod.ts";
+import { WatchedFiles } from "../../../src/io/watched/mod.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 
 let directory: string;
@@ -93,25 +93,33 @@ test("every reload is announced once, and a failed one is not", () => {
   expect([files.current, announced]).toEqual(["newer", ["newer"]]);
 });
 
-/** Opens the files as a thread does that starts now. */
-function openInherited(paths: string[], read: (files: readonly Uint8Array[]) => string) {
-  inheritContents(structuredClone(contentsInUse()));
-  try {
-    return new WatchedFiles(paths, read, onBroken);
-  } finally {
-    inheritContents(new Map());
-  }
+/** Opens the same files as a thread does that starts now. */
+function openAfter({ paths, contents }: WatchedFiles<string>) {
+  return new WatchedFiles(paths, textOf, onBroken, { contents: structuredClone(contents) });
 }
+
+test("another thread's contents replace older ones only, although the file has broken since", () => {
+  const one = new WatchedFiles([path], textOf, onBroken);
+  const other = openAfter(one);
+  const old = one.contents;
+  writeFileSync(path, "newer");
+  expect(one.current).toBe("newer");
+  rmSync(path);
+  expect(other.current).toBe("old");
+  other.adopt(one.contents);
+  other.adopt(old);
+  expect([other.current, other.isBroken]).toEqual(["newer", true]);
+});
 
 test.each([
   ["missing", () => {}],
   ["a directory", () => mkdirSync(path)],
   ["a link to itself", () => symlinkSync(path, path)],
 ])("a thread that starts while a file is %s has the last valid contents, and later ones", (_, spoil) => {
-  new WatchedFiles([path], textOf, onBroken);
+  const first = new WatchedFiles([path], textOf, onBroken);
   rmSync(path);
   spoil();
-  const files = openInherited([path], textOf);
+  const files = openAfter(first);
   expect([files.current, files.isBroken]).toEqual(["old", true]);
   rmSync(path, { recursive: true, force: true });
   writeFileSync(path, "newer");
@@ -121,9 +129,9 @@ test.each([
 test("a thread that starts after a pipe was removed still reloads the file beside it", () => {
   const pipe = join(directory, "pipe");
   symlinkSync("/dev/null", pipe);
-  new WatchedFiles([path, pipe], textOf, onBroken);
+  const first = new WatchedFiles([path, pipe], textOf, onBroken);
   rmSync(pipe);
-  const files = openInherited([path, pipe], textOf);
+  const files = openAfter(first);
   writeFileSync(path, "newer");
   expect([files.current, told]).toEqual(["newer", []]);
 });

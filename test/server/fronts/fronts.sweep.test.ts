@@ -103,10 +103,11 @@ test("the first connection of a listener with TLS already goes to a thread", asy
   expect([await port.growTo(1), await port.growTo(3)]).toEqual([[1], [2, 1]]);
 }, 60_000);
 
-test("a thread that cannot read the TLS files ends its connection, and not the process", async () => {
+test("a thread that fails to start ends its connection, and not the process", async () => {
   using files = await tlsFiles();
   const { currentOptions } = files.security;
-  Object.defineProperty(files.security, "currentOptions", { value: { ...currentOptions, keyFile: `${files.key}.no` } });
+  const value = { ...currentOptions, keyFile: `${files.key}.no`, contents: {} };
+  Object.defineProperty(files.security, "currentOptions", { value });
   await using port = await open(2, files.security);
   await port.growTo(3);
   await until(() => port.sockets.some(({ readableEnded }) => readableEnded), "the end of a connection");
