@@ -295,12 +295,14 @@ export class Security {
 
   /**
    * Calls `listener` whenever this thread has read a changed file, so that other threads can `adopt` it. If the file
-   * breaks later, a thread that had not read it would accept a certificate that this one knows to be revoked.
+   * breaks later, a thread that had not read it would accept a certificate that this one knows to be revoked. The
+   * first call is immediate, because the constructor may already have read a change.
    */
   onFilesReloaded(listener: (contents: TlsContents) => void): void {
     for (const files of Object.values(this.#files)) {
       if (files !== undefined) files.onReloaded = () => listener(this.contents);
     }
+    listener(this.contents);
   }
 
   /** Returns the expiry of each certificate file. */

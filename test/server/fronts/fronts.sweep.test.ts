@@ -135,6 +135,17 @@ test.each([
   expect(await probe(port.sockets[2])).toStartWith("HTTP/1.1 ");
 }, 60_000);
 
+test("a change that a starting thread reads first reaches the main thread", async () => {
+  using files = await tlsFiles();
+  await using port = await open(2, files.security);
+  await port.growTo(2);
+  const changed = `${readFileSync(files.key)}\n`;
+  writeFileSync(files.key, changed);
+  expect(await port.growTo(3)).toEqual([1]);
+  const keyInUse = () => new TextDecoder().decode(files.security.contents.server!.files[1]);
+  await until(() => keyInUse() === changed, "the changed key on the main thread");
+}, 60_000);
+
 test("a thread gets the key that the main thread has read from a pipe", async () => {
   using files = await tlsFiles(true);
   await using port = await open(2, files.security);
