@@ -2,6 +2,7 @@
 
 import { readFileSync, statSync } from "node:fs";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 
 /** Called when files that had loaded can no longer be loaded. It is called once for each change to the files. */
 export type OnBroken = (paths: readonly string[], reason: Error) => void;
@@ -118,13 +119,17 @@ export class WatchedFiles<T> {
 
   #readNow(stamp: string): T {
     const readMs = Math.max(Date.now(), this.#contents.readMs + 1);
-    const files = this.paths.map((path) => this.#piped.get(path) ?? this.#readFile(path));
+    const files = this.paths.map((path) => this.#readFile(path));
     const value = this.#read(files);
     this.#contents = { files, piped: this.#piped, stamp, readMs };
     return value;
   }
 
   #readFile(path: string): Uint8Array {
+    // A regular file may have replaced a pipe or a device.
+    if (attempt(() => statSync(path).isFile())) this.#piped.delete(path);
+    const piped = this.#piped.get(path);
+    if (piped !== undefined) return piped;
     const bytes = readFileSync(path);
     if (!statSync(path).isFile()) this.#piped.set(path, bytes);
     return bytes;

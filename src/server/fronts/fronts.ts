@@ -18,6 +18,7 @@ import {
   type RefusedHandshake,
   type Security,
   type TlsContents,
+  TRUST_LOOK_MS,
 } from "../../transport/tls/mod.ts";
 import { Front } from "./front.ts";
 import type { FrontUrls, Report, StateOrder } from "./messages.ts";
@@ -70,7 +71,12 @@ export class Fronts {
   constructor(options: FrontsOptions) {
     this.#options = options;
     this.supervisor = new FrontSupervisor(this.#tasks, options.log);
-    options.security?.onFilesReloaded((contents) => this.#shareFiles(contents));
+    const { security } = options;
+    if (security !== undefined) {
+      security.onFilesReloaded((contents) => this.#shareFiles(contents));
+      // Without clients nothing else reads a new CRL, whose revocations would be lost if the file then broke.
+      this.#tasks.every(TRUST_LOOK_MS, () => security.lookAtFiles());
+    }
     for (let i = 0; !options.isOnDemand && i < options.countMax; i++) this.#startThread();
   }
 

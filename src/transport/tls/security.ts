@@ -135,7 +135,10 @@ export class Security {
     return new Security(options, log, endpoint, onRefused, derived);
   }
 
-  /** Reads every file, and throws if one is unusable. The message has Go's wording if Go has the same error. */
+  /**
+   * Reads every file whose contents the options lack, and throws if one is unusable. The message has Go's wording if Go
+   * has the same error.
+   */
   constructor(
     options: SecurityOptions,
     log: Logger,
@@ -180,7 +183,7 @@ export class Security {
       const earlier = { contents: contents.revoked };
       this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), onBroken, earlier);
     }
-    if (derived !== undefined && this.#server?.current.own.dnsNames.length === 0) {
+    if (derived !== undefined && contents.server === undefined && this.#server?.current.own.dnsNames.length === 0) {
       throw new Error(
         `--cert-file ${certificateFile} has no DNS name among its SANs: ` +
           "beside --secret-file, a client gets it only by calling such a name",
@@ -282,6 +285,11 @@ export class Security {
   /** Stops renewing the certificate from a secret. */
   close(): void {
     this.#derived?.close();
+  }
+
+  /** Reads the files that have changed. */
+  lookAtFiles(): void {
+    for (const files of Object.values(this.#files)) void files?.current;
   }
 
   get contents(): TlsContents {

@@ -135,3 +135,13 @@ test("a thread that starts after a pipe was removed still reloads the file besid
   writeFileSync(path, "newer");
   expect([files.current, told]).toEqual(["newer", []]);
 });
+
+test("a regular file that replaces a device is read", () => {
+  const files = new WatchedFiles([path], textOf, onBroken);
+  rmSync(path);
+  symlinkSync("/dev/null", path);
+  expect(files.current).toBe("");
+  rmSync(path);
+  writeFileSync(path, "newer");
+  expect(files.current).toBe("newer");
+});

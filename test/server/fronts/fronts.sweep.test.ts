@@ -146,6 +146,15 @@ test("a change that a starting thread reads first reaches the main thread", asyn
   await until(() => keyInUse() === changed, "the changed key on the main thread");
 }, 60_000);
 
+test("a port without clients reads a changed TLS file", async () => {
+  using files = await tlsFiles();
+  await using _port = await open(0, files.security);
+  const changed = `${readFileSync(files.key)}\n`;
+  writeFileSync(files.key, changed);
+  const keyInUse = () => new TextDecoder().decode(files.security.contents.server!.files[1]);
+  await until(() => keyInUse() === changed, "the changed key");
+}, 60_000);
+
 test("a thread gets the key that the main thread has read from a pipe", async () => {
   using files = await tlsFiles(true);
   await using port = await open(2, files.security);
