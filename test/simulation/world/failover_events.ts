@@ -23,7 +23,7 @@ export const LOST_LINK = "it lost its link to the leader";
 /** A time in which the calls at a machine may fail, because of what the simulation has done to it. */
 export interface Excuse {
   readonly machine: Machine;
-  readonly reason: "it was cut off" | "it was behind" | typeof LOST_LINK;
+  readonly reason: "it was cut off" | "it was behind" | "it needed the stalled disk of its leader" | typeof LOST_LINK;
   readonly startMs: number;
   readonly endMs: number;
 }
@@ -58,8 +58,15 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     wait(ms);
     restore();
   },
-  "leader's disk stalls"({ world, random, leader, wait }) {
+  "leader's disk stalls"({ world, random, leader, follower, third, wait, excuse }) {
     const ms = random.between(1, 3) * ELECTION_MS;
+    // A follower that lacks entries which have left the leader's memory gets them from that disk.
+    const logOf = ({ process }: Machine) => process!.observer.raft!.log;
+    for (const machine of [follower, third]) {
+      if (logOf(machine).lastIndex < logOf(leader).offset) {
+        excuse(machine, "it needed the stalled disk of its leader", ms);
+      }
+    }
     leader.stallDisk(world.scheduler.nowMs + ms, "all files");
     wait(ms);
   },
