@@ -29,7 +29,7 @@ export interface ClientPaths {
 
 /** Reads the files as etcdctl does. Without `caFile`, `ca` is `defaultCa`. Throws if a file cannot be used. */
 export function watchClientFiles(paths: ClientPaths, log: Pick<Logger, "warn">, defaultCa?: string): ClientFiles {
-  const pair = watchKeyPair(paths.certificateFile, paths.keyFile, warningOfBroken(log), LENIENT);
+  const pair = watchKeyPair(paths.certificateFile, paths.keyFile, warningOfBroken(log), { reading: LENIENT });
   const cas = watchCaBundle(paths.caFile, warningOfBroken(log), { reading: LENIENT, mayBeEmpty: paths.hasOtherCas });
   return clientFilesOf(pair, cas, () => defaultCa);
 }

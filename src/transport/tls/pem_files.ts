@@ -27,13 +27,22 @@ export function warningOfBroken(log: Pick<Logger, "warn">): OnBroken {
     log.warn("cannot load a changed TLS file; its previous contents stay in use", { paths, error });
 }
 
+interface PemOptions {
+  readonly reading?: PemReading;
+  readonly contents?: FileContents | undefined;
+}
+
+interface KeyPairOptions extends PemOptions {
+  /** Throws if the leaf certificate does not suit its purpose. */
+  readonly check?: (own: Certificate) => void;
+}
+
 /** Returns undefined if both paths are empty. Throws if only one is, or if a file cannot be used. */
 export function watchKeyPair(
   certificatePath: string,
   keyPath: string,
   onBroken: OnBroken,
-  reading: PemReading = STRICT,
-  contents?: FileContents,
+  { reading = STRICT, contents, check }: KeyPairOptions = {},
 ): WatchedFiles<KeyPair> | undefined {
   if ((certificatePath === "") !== (keyPath === "")) {
     throw new Error(`KeyFile and CertFile must both be present[key: ${keyPath}, cert: ${certificatePath}]`);
@@ -51,7 +60,10 @@ export function watchKeyPair(
     if (isOfKey === undefined) throw new PemError(`tls: failed to parse private key (${keyPath})`);
     if (!isOfKey) throw new PemError(`tls: private key does not match public key (${keyPath}, ${certificatePath})`);
     checkUsable({ cert: certificate, key }, certificatePath);
-    return { certificate, key, own: readCertificate(first) };
+    checkComplete(certificate, certificatePath);
+    const own = readCertificate(first);
+    check?.(own);
+    return { certificate, key, own };
   };
   return new WatchedFiles([certificatePath, keyPath], read, onBroken, { contents });
 }
@@ -62,10 +74,8 @@ export interface CaBundle {
   readonly certificates: readonly Certificate[];
 }
 
-interface CaBundleOptions {
-  readonly reading?: PemReading;
+interface CaBundleOptions extends PemOptions {
   readonly mayBeEmpty?: boolean;
-  readonly contents?: FileContents | undefined;
 }
 
 /** Returns undefined if the path is empty. Throws if the file cannot be used. */
@@ -81,6 +91,7 @@ export function watchCaBundle(
     if (certificates === undefined) throw new PemError(`a certificate in ${path} is damaged`);
     if (certificates.length > 0) checkUsable({ ca: bundle }, path);
     else if (!mayBeEmpty) throw new PemError(`no CA certificate in ${path}`);
+    checkComplete(bundle, path);
     return { bundle, certificates };
   };
   return new WatchedFiles([path], read, onBroken, { contents });
@@ -95,6 +106,13 @@ function checkUsable(options: SecureContextOptions, path: string): void {
     createSecureContext(options);
   } catch (error) {
     throw new PemError(`a certificate in ${path} cannot be used: ${(error as Error).message}`);
+  }
+}
+
+/** Refuses a half-written file. The runtime would use it without its last certificate. */
+function checkComplete(text: string, path: string): void {
+  if (text.lastIndexOf("-----BEGIN CERTIFICATE") > text.lastIndexOf("-----END CERTIFICATE-----")) {
+    throw new PemError(`${path} ends within a certificate`);
   }
 }
 

@@ -162,15 +162,23 @@ export class Security {
     });
     const onBroken = warningOfBroken(log);
     const reading = options.isLenient ? LENIENT : STRICT;
-    this.#server = watchKeyPair(certificateFile, keyFile, onBroken, reading, contents.server);
+    const check = ({ dnsNames }: Certificate): void => {
+      if (derived === undefined || dnsNames.length > 0) return;
+      throw new Error(
+        `--cert-file ${certificateFile} has no DNS name among its SANs: ` +
+          "beside --secret-file, a client gets it only by calling such a name",
+      );
+    };
+    this.#server = watchKeyPair(certificateFile, keyFile, onBroken, { reading, contents: contents.server, check });
     if ((clientCertificateFile === "") !== (clientKeyFile === "")) {
       throw new Error(
         "ClientKeyFile and ClientCertFile must both be present or both absent: " +
           `key: ${clientKeyFile}, cert: ${clientCertificateFile}]`,
       );
     }
-    this.#client = watchKeyPair(clientCertificateFile, clientKeyFile, onBroken, reading, contents.client) ??
-      this.#server;
+    this.#client =
+      watchKeyPair(clientCertificateFile, clientKeyFile, onBroken, { reading, contents: contents.client }) ??
+        this.#server;
     if (commonNames.length > 0 && hostNames.length > 0) {
       throw new Error(
         `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${
@@ -182,12 +190,6 @@ export class Security {
     if (revocationFile !== "") {
       const earlier = { contents: contents.revoked };
       this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), onBroken, earlier);
-    }
-    if (derived !== undefined && contents.server === undefined && this.#server?.current.own.dnsNames.length === 0) {
-      throw new Error(
-        `--cert-file ${certificateFile} has no DNS name among its SANs: ` +
-          "beside --secret-file, a client gets it only by calling such a name",
-      );
     }
     // Build the settings here, so that a missing CA fails at startup and not at the first handshake.
     const pair = this.#serverPair;
@@ -276,7 +278,7 @@ export class Security {
     ];
   }
 
-  /** The options with which another thread opens an equal configuration. They have the secrets and files that are in use now. */
+  /** The options with which another thread opens an equal configuration, with the secrets and files now in use. */
   get currentOptions(): SecurityOptions {
     const secret = this.#derived && { ...this.options.secret!, inUse: this.#derived.current.secrets };
     return { ...this.options, secret, contents: this.contents };

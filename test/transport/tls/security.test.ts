@@ -304,6 +304,19 @@ test("a changed file that cannot be loaded is a condition until it is restored",
   expect(security.fileConditions).toEqual([]);
 });
 
+test("a CA bundle that ends within a later certificate does not replace the whole one", async () => {
+  const file = path("cut.crt");
+  const whole = authority.certificate + (await Authority.create("another root")).certificate;
+  writeFileSync(file, whole);
+  const security = open({ caFile: file });
+  for (const missingSize of [3, 30, 300]) {
+    writeFileSync(file, whole.slice(0, -missingSize));
+    expect(security.server(PORT).settings().caBundle).toBe(whole);
+    expect(security.fileConditions).toMatchObject([{ code: "KEY_FILE_FAILING", facts: { files: [file] } }]);
+  }
+  expect(() => open({ caFile: file })).toThrow(`${file} ends within a certificate`);
+});
+
 test("cipher suites go by Go's names", () => {
   expect(openSslCiphers(["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305"]))
     .toBe("ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-CHACHA20-POLY1305");
