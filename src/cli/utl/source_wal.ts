@@ -42,7 +42,7 @@ export interface WalChoice {
   readonly log: Pick<CommandLog, "info" | "warn">;
   /** What the command does with the file, for warnings: "restoring". */
   readonly verb: string;
-  /** The directory of `--source-wal-dir`. An unusable WAL there is an error. */
+  /** The directory of `--source-wal-dir`, if the command has that flag. An unusable WAL there is an error. */
   readonly named?: string;
   /** Whether `--skip-wal` was given. */
   readonly skips?: boolean;
@@ -134,6 +134,7 @@ export async function applyWal(
   choice: WalChoice,
 ): Promise<OfflineState | undefined> {
   const { log, verb, named = "", skips = false, acceptsLoss, isOneOfSeveral = false, check = () => {} } = choice;
+  const hasWalFlag = choice.named !== undefined;
   const { path } = database.file;
   const memberPath = await pathInMember(path);
   const directory = named || walBeside(memberPath ?? path);
@@ -162,10 +163,13 @@ export async function applyWal(
   try {
     if (directory === "" || !await Wal.exists(systemDisk, directory)) {
       const isAccepted = acceptsLoss || choice.acceptsMissingWal;
-      if (named === "" && memberPath !== undefined && !isAccepted) throw missingWal(directory, verb);
+      if (named === "" && memberPath !== undefined && !isAccepted) {
+        const remedy = hasWalFlag ? "pass that directory with --source-wal-dir" : "link that directory there";
+        throw missingWal(directory, remedy);
+      }
       return await skip(
         `no WAL was found${
-          named === "" && verb === "restoring" ? "; if the member's WAL exists, pass it with --source-wal-dir" : ""
+          named === "" && hasWalFlag ? "; if the member's WAL exists, pass it with --source-wal-dir" : ""
         }`,
       );
     }
@@ -291,8 +295,7 @@ function ambiguousSource(directory: string, entryCount: number): CommandError {
   );
 }
 
-function missingWal(directory: string, verb: string): CommandError {
-  const remedy = verb === "restoring" ? "pass that directory with --source-wal-dir" : "link that directory there";
+function missingWal(directory: string, remedy: string): CommandError {
   return failed(
     `the member's directory has no WAL in ${directory}, so its last acknowledged writes may be missing\n` +
       `If the member ran with --wal-dir, ${remedy}. To accept the loss, use --to-last-readable.`,
