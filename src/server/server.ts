@@ -176,6 +176,7 @@ export async function startServer(
           RELOAD_FAILING: live.isFailing,
           AUDIT_FAILING: audit?.isBlocked,
           LOG_FAILING: log.isDropping,
+          FRONT_THREAD_FAILING: fronts.isStartFailing,
           TRACING_FAILING: tracing?.isFailing(),
           BACKUP_UPKEEP_FAILING: backup?.statistics.isUpkeepFailing,
           PROMOTION_AWAITED: isReady && config.join?.isVoter && member?.isLearner,

@@ -270,6 +270,11 @@ export const MEMBER_ROWS = {
     "cannot write its audit log, so it loses lines, or with --audit-strict refuses requests",
     "check the disk and the permissions of --audit-log; it retries by itself",
   ],
+  FRONT_THREAD_FAILING: [
+    "warning",
+    "could not start a front thread, so its other threads serve the clients",
+    "check its limits on threads and memory; its log gives the error. After a minute, it tries again when a connection needs a thread",
+  ],
   LOG_FAILING: [
     "warning",
     "drops lines of its server log",

@@ -85,6 +85,11 @@ export class Fronts {
     return this.#fronts.size * FRONT_THREAD_SIZE;
   }
 
+  /** Whether a thread has failed to start so recently that no other may. */
+  get isStartFailing(): boolean {
+    return systemClock.monotonicMs() < this.#mayStartMs;
+  }
+
   /** The expiring certificates of the threads' clients. */
   get certificates(): CertificateUse[] {
     return [...this.#fronts].flatMap(({ statistics }) => statistics?.certificates ?? []);
@@ -152,7 +157,7 @@ export class Fronts {
   }
 
   #mayStartThread(): boolean {
-    return this.#fronts.size < this.#options.countMax && systemClock.monotonicMs() >= this.#mayStartMs;
+    return this.#fronts.size < this.#options.countMax && !this.isStartFailing;
   }
 
   /** Returns undefined if the system refuses another thread. */

@@ -114,6 +114,7 @@ test("a thread that fails to start ends its connection, and not the process", as
   port.sockets.splice(port.sockets.findIndex(({ readableEnded }) => readableEnded), 1);
   await until(() => port.budget.connections.used === 2, "the count of connections");
   expect(await port.growTo(4)).toEqual([]);
+  expect(port.fronts.isStartFailing).toBe(true);
 }, 60_000);
 
 const PROBE = "GET /readyz?verbose HTTP/1.1\r\nhost: localhost\r\n\r\n";
