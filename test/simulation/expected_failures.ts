@@ -14,7 +14,7 @@ interface ExpectedFailure {
 
 /** By their titles in the manual's known limits. */
 export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = {
-  "A write times out although its member is healthy": { ceiling: 5, example: { kind: "members", seed: 100 } },
+  "A write times out although its member is healthy": { ceiling: 5, example: { kind: "members", seed: 1799424230 } },
   "A member takes another's entry of the list": { ceiling: 15, example: { kind: "deployments", seed: 29 } },
   "A copy writes to the original's backup": {
     ceiling: 6,

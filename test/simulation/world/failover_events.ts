@@ -3,6 +3,7 @@
 import { create, type DescMessage, type DescMethodUnary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { expectedFailureOf } from "../../harness/known_limits.ts";
 import { AS_ROOT, startCall } from "./connection.ts";
 import type { FailoverWriter } from "./failover_writer.ts";
 import { ELECTION_TICKS, type Machine, TICK_MS } from "./machine.ts";
@@ -20,10 +21,13 @@ const LOSS_MS_MAX = 4000;
 /** This is an excuse only if the member or its leader runs an older program. */
 export const LOST_LINK = "it lost its link to the leader";
 
+/** A fault has hit a member that was still recovering from an earlier one. */
+export const SECOND_FAULT = `of an ${expectedFailureOf("A write times out although its member is healthy")}` as const;
+
 /** A time in which the calls at a machine may fail, because of what the simulation has done to it. */
 export interface Excuse {
   readonly machine: Machine;
-  readonly reason: "it was cut off" | "it was behind" | "it needed the stalled disk of its leader" | typeof LOST_LINK;
+  readonly reason: "it was cut off" | "it was behind" | typeof LOST_LINK | typeof SECOND_FAULT;
   readonly startMs: number;
   readonly endMs: number;
 }
@@ -63,9 +67,7 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     // A follower that lacks entries which have left the leader's memory gets them from that disk.
     const logOf = ({ process }: Machine) => process!.observer.raft!.log;
     for (const machine of [follower, third]) {
-      if (logOf(machine).lastIndex < logOf(leader).offset) {
-        excuse(machine, "it needed the stalled disk of its leader", ms);
-      }
+      if (logOf(machine).lastIndex < logOf(leader).offset) excuse(machine, SECOND_FAULT, ms);
     }
     leader.stallDisk(world.scheduler.nowMs + ms, "all files");
     wait(ms);

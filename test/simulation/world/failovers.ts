@@ -13,9 +13,16 @@ import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { NO_ROW, RecordView } from "../../../src/state/mvcc/mod.ts";
-import { expectedFailureOf } from "../../harness/known_limits.ts";
 import type { SeedOptions } from "../seed_result.ts";
-import { administer, type Excuse, FAILOVER_EVENTS, LOST_LINK, replaceProgram, type Scene } from "./failover_events.ts";
+import {
+  administer,
+  type Excuse,
+  FAILOVER_EVENTS,
+  LOST_LINK,
+  replaceProgram,
+  type Scene,
+  SECOND_FAULT,
+} from "./failover_events.ts";
 import { FailoverWriter, INVALID_TOKEN, TOO_MANY_REQUESTS, type Write } from "./failover_writer.ts";
 import { TICK_MS } from "./machine.ts";
 import type { Program } from "./older_program.ts";
@@ -246,7 +253,7 @@ class Failovers {
     // A write outlasts one loss of its member's links, but not always a second fault right after it.
     const lossCount = this.#excusesDuring(write, endMs).length;
     if (lossCount === 0 || (lossCount === 1 && !hasLeaderChanged)) return undefined;
-    return `of an ${expectedFailureOf("A write times out although its member is healthy")}`;
+    return SECOND_FAULT;
   }
 
   #excusesDuring({ process, beganMs }: Write, endMs: number): Excuse[] {
