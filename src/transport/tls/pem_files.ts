@@ -111,7 +111,7 @@ function checkUsable(options: SecureContextOptions, path: string): void {
 
 /** Refuses a half-written file. The runtime would use it without its last certificate. */
 function checkComplete(text: string, path: string): void {
-  if (text.lastIndexOf("-----BEGIN CERTIFICATE") > text.lastIndexOf("-----END CERTIFICATE-----")) {
+  if (text.lastIndexOf("-----BEGIN CERTIFICATE-----") > text.lastIndexOf("-----END CERTIFICATE-----")) {
     throw new PemError(`${path} ends within a certificate`);
   }
 }

@@ -317,6 +317,12 @@ test("a CA bundle that ends within a later certificate does not replace the whol
   expect(() => open({ caFile: file })).toThrow(`${file} ends within a certificate`);
 });
 
+test("a certificate may be followed by a block of another kind, such as its signing request", () => {
+  const request = "-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n";
+  write("server", { ...server, certificate: server.certificate + request + server.key });
+  expect(open().commonName).toBe("server");
+});
+
 test("cipher suites go by Go's names", () => {
   expect(openSslCiphers(["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305"]))
     .toBe("ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-CHACHA20-POLY1305");
