@@ -13,6 +13,7 @@ import { makeLeader } from "./small_members.ts";
 /** An archiver waits for 30 s. */
 const STALL_MS = 36_000;
 const PAUSE_MS = 2000;
+const SLOW_STORE_MS = 600;
 /** A restore chooses between two timelines once one of them has continued for this long. */
 const CHOICE_MS = 120_000;
 
@@ -23,6 +24,9 @@ export async function stalledWal(rig: Rig): Promise<void> {
   site.cloud.objects.clear();
   // The archiver of another member can take over. A sidecar is the only archiver here.
   const flags: Flags = hasSidecar ? {} : { "backup-to": URL, "backup-interval": "1s" };
+  // With a slow object store, the leader changes before its first base is stored.
+  const isStoreSlow = !hasSidecar && random.chance(0.5);
+  if (isStoreSlow) site.cloud.storeDelayMs = SLOW_STORE_MS;
   await rig.start({ "snapshot-count": 5, ...flags }, times(3, () => ({})));
   const [member] = rig.members;
   const { computer } = member;
@@ -30,9 +34,16 @@ export async function stalledWal(rig: Rig): Promise<void> {
     const flags = [`--to=${URL}`, `--data-dir=${DATA_DIRECTORY}`, `--endpoints=${computer.address}:2379`];
     if (hasSidecar) startCommand(computer, ["backup", "run", ...flags, "--backup-interval=1s"]);
   };
+  if (isStoreSlow) {
+    await rig.eventually("the first object", STALL_MS, () => Promise.resolve(site.cloud.objects.size > 0));
+  }
   await makeLeader(rig, random.pick(rig.members));
   startSidecar();
   await archive.sync();
+  if (isStoreSlow) {
+    site.cloud.storeDelayMs = 0;
+    await site.sleep(PAUSE_MS);
+  }
   // The leader may have changed during the first base, so that two archivers have each begun a timeline.
   if (archive.timelineCount > 1) {
     // The timelines overlap only once both archivers have stored a later write.
