@@ -11,12 +11,12 @@ const SERVED_MS_MAX = 30_000;
 const TTL_SECONDS = 5;
 const ROOT = { user: "root", password: "secret" };
 const SET_UP = [
-  "put public/a first",
   "role add guest",
   "role grant-permission guest read --prefix public/",
   "user add root:secret",
   "user grant-role root root",
   "auth enable",
+  "put public/a first --user=root:secret",
 ];
 
 interface Crowd {
