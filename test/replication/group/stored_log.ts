@@ -70,15 +70,19 @@ export class StoredLog {
     const saveSnapshot = wal.saveSnapshot.bind(wal);
     const releaseTo = wal.releaseTo.bind(wal);
     wal.append = async (hardState, entries, mustSync) => {
+      // A write that shortens the log is atomic. Otherwise a commit index that covers its entries follows with the next.
+      const indexes = entries.map(({ index }) => index);
+      const isAtomic = entries.length > 0 && Math.max(this.lastIndex, ...indexes) > indexes.at(-1)!;
+      const commitMax = isAtomic ? Infinity : Math.min(...indexes) - 1;
       this.#onAppending(hardState, entries);
       await append(hardState, entries, mustSync);
-      if (mustSync) this.#onSynced(entries);
+      if (mustSync) this.#onSynced(entries, commitMax);
     };
     wal.saveSnapshot = async (snapshot) => {
       await saveSnapshot(snapshot);
       this.#uncommitted = snapshot;
       if (!this.has(snapshot)) this.#changeIndex = 0;
-      this.#onSynced([]);
+      this.#onSynced([], Infinity);
     };
     wal.releaseTo = (index) => {
       this.#expect(index <= this.#start.index, () => `is released to ${index}, but starts at ${this.#start.index}`);
@@ -117,9 +121,8 @@ export class StoredLog {
     }
   }
 
-  #onSynced(entries: readonly Entry[]): void {
-    // A commit index that covers entries of the same write is durable only with the next one.
-    const commit = Math.min(this.#given.commit, ...entries.map(({ index }) => index - 1));
+  #onSynced(entries: readonly Entry[], commitMax: number): void {
+    const commit = Math.min(this.#given.commit, commitMax);
     this.hardState = { ...this.#given, commit };
     for (const { index, term } of entries) {
       this.#terms.length = index - 1 - this.#start.index;
