@@ -238,7 +238,7 @@ export class Process {
     if (content !== undefined) this.clients.onEntry(content, index);
     this.driver.onApplied(entry);
     if (!isChange) return;
-    const { commit } = this.#machine.stored!.hardState;
+    const { commit } = this.#machine.stored!;
     expectThat(
       commit >= index,
       () => `member ${this.id} applies the change at ${index}, but its WAL commits ${commit}`,

@@ -29,6 +29,9 @@ export class StoredLog {
   #uncommitted: Position | undefined;
   /** The last hard state that the WAL was given. */
   #given: HardState;
+  /** The commit index that the WAL was given before its last atomic write. */
+  #commitBeforeAtomic = 0;
+  readonly #wal: Wal;
 
   /** `hasState` tells whether the disk has a database from which a restart can begin at this index. */
   constructor(context: Context, name: string, opened: Opened, hasState: (index: number) => boolean) {
@@ -40,11 +43,20 @@ export class StoredLog {
     this.#changeIndex = opened.entries.findLast(({ type }) => type !== EntryType.NORMAL)?.index ?? 0;
     this.hardState = this.#given = opened.hardState;
     this.#uncommitted = opened.snapshots.at(-1);
+    this.#wal = opened.wal;
     this.#watch(opened.wal);
   }
 
   get lastIndex(): number {
     return this.#start.index + this.#terms.length;
+  }
+
+  /**
+   * The commit index that a restart must find. An atomic write first syncs what the WAL was given earlier, and only the
+   * WAL knows when that is done. `checkKept` holds it to its word.
+   */
+  get commit(): number {
+    return Math.max(this.hardState.commit, Math.min(this.#commitBeforeAtomic, this.#wal.durableCommit));
   }
 
   /** Whether it has this entry, or a snapshot that replaces it. */
@@ -55,7 +67,7 @@ export class StoredLog {
   /** Checks that a restart has found all that was durable and committed before it. */
   checkKept(before: StoredLog): void {
     const { checker } = this.#context;
-    const { term, vote, commit } = before.hardState;
+    const { commit, hardState: { term, vote } } = before;
     const now = this.hardState;
     const hasVote = now.term > term || (now.term === term && (vote === 0n || now.vote === vote));
     this.#expect(hasVote && now.commit >= commit, () => `has lost its hard state ${term}/${vote}/${commit}`);
@@ -74,6 +86,7 @@ export class StoredLog {
       const indexes = entries.map(({ index }) => index);
       const isAtomic = entries.length > 0 && Math.max(this.lastIndex, ...indexes) > indexes.at(-1)!;
       const commitMax = isAtomic ? Infinity : Math.min(...indexes) - 1;
+      if (isAtomic) this.#commitBeforeAtomic = this.#given.commit;
       this.#onAppending(hardState, entries);
       await append(hardState, entries, mustSync);
       if (mustSync) this.#onSynced(entries, commitMax);
