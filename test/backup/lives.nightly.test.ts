@@ -40,6 +40,12 @@ function momentsOf(world: BackupWorld, { revision, text }: Restored) {
   return world.moments.filter((moment) => moment.revision === revision && moment.text === text);
 }
 
+/** A backup with several clusters refuses every restore that names no timeline. */
+async function anyTimeline(world: BackupWorld): Promise<number> {
+  const recordings = await withoutFaults(world, () => world.recordings());
+  return world.random.below(Math.max(recordings.length, 1));
+}
+
 /** Returns how many restores were not refused. */
 async function probe(world: BackupWorld, count: number): Promise<number> {
   const { random, moments } = world;
@@ -47,7 +53,8 @@ async function probe(world: BackupWorld, count: number): Promise<number> {
   for (let i = 0; i < count; i++) {
     const { revision, ms: near } = moments[random.below(moments.length)];
     const ms = Math.floor(near + random.below(random.chance(0.7) ? 2000 : 15_000));
-    const atTime = await tryRestore(world, { kind: "time", ms });
+    const atTime = await tryRestore(world, { kind: "time", ms }) ??
+      await tryRestore(world, { kind: "time", ms }, await anyTimeline(world));
     if (atTime !== undefined) {
       const periods = momentsOf(world, atTime).flatMap(({ periods }) => periods);
       const isThen = periods.some(({ fromMs, toMs }) => fromMs <= ms && toMs >= ms - TIME_PRECISION_MS);
