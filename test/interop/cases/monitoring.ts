@@ -67,7 +67,7 @@ export const monitoring: Case = {
     };
     // The two clusters have different faults, so an alert for the wrong cluster is noticed.
     const times = await Promise.all([
-      endure(secured, securedFaults(secured, provider)),
+      endure(secured, securedFaults(secured, monitor, provider)),
       endure(open, openFaults(open, monitor, disks)),
     ]);
     const { groups } = await monitor.get("rules") as { groups: { rules: { health: string }[] }[] };

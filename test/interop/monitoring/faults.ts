@@ -80,7 +80,7 @@ export interface Provider {
 }
 
 /** The faults of self-managing members with TLS, authentication, OIDC and a backup in the folder "store". */
-export function securedFaults(site: Site, provider: Provider): Fault[] {
+export function securedFaults(site: Site, monitor: Monitor, provider: Provider): Fault[] {
   const { cluster } = site;
   const [, second, third] = cluster.members;
   const store = cluster.path("store");
@@ -105,6 +105,10 @@ export function securedFaults(site: Site, provider: Provider): Fault[] {
       alert: "critical KeelsonBackupLate",
       advice: /the object store's error/,
       async cause() {
+        // A backup that has not recovered from the loss of the quorum would rightly fire a second alert.
+        const restorable = `keelson_backup_restorable_timestamp_seconds{service="${site.service}"}`;
+        const isNewer = `${restorable} > ${Date.now() / 1000}`;
+        await until(async () => (await monitor.ask(isNewer)).length > 0, "the backup catches up", SETTLING);
         renameSync(store, `${store}.away`);
         writeFileSync(store, "");
         await cluster.asRoot("put", "unarchived", "yes");
