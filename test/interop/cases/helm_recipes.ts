@@ -171,6 +171,11 @@ export const helmApplications: Case = {
     const [milvus] = blocksOf("Milvus", "yaml").map((text) => parse(text));
     await release.apply({ ...milvus, persistence: {} });
     await worker.settle(3);
+    // These values drop APISIX's grants, so they apply only after the delay for revocations.
+    await worker.runUntil(
+      "milvus has its role",
+      async () => /Roles: milvus/.test((await worker.members[0].keelson("user", "get", "milvus")).output),
+    );
     const issue = blocksOf("Connect an application", "bash")[0].replaceAll("billing", "milvus");
     const create = blocksOf("Install the chart", "bash")[1];
     await release.shell(`keelson() { ${context.settings.subject} "$@"; }; cd ${context.directory}\n${issue}${create}`);
