@@ -13,7 +13,7 @@ interface ExpectedFailure {
 }
 
 /** By their titles in the manual's known limits. */
-export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = {
+const BY_TITLE = {
   "A write times out although its member is healthy": { ceiling: 5, example: { kind: "members", seed: 1799424230 } },
   "A member takes another's entry of the list": { ceiling: 15, example: { kind: "deployments", seed: 29 } },
   "A copy writes to the original's backup": {
@@ -24,12 +24,22 @@ export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = {
     ceiling: 6,
     example: { kind: "deployments", seed: 27, features: ["backup"] },
   },
-};
+} satisfies Record<string, ExpectedFailure>;
+
+export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = BY_TITLE;
+
+/**
+ * Returns the name under which a seed counts a known limit. A compiled worker cannot read the manual, so
+ * expected_failures.test.ts checks the titles.
+ */
+export function expectedFailureName(title: keyof typeof BY_TITLE): string {
+  return `expected failure: ${title}`;
+}
 
 /** In fewer seeds, chance alone could exceed a ceiling. */
 const SEEDS_MIN = 50;
 
-/** The titles that one seed has counted with `expectedFailureOf`. */
+/** The titles that one seed has counted with `expectedFailureName`. */
 export function expectedFailuresIn({ counts }: Coverage): string[] {
   return [...counts.keys()].flatMap((name) => /expected failure: (.*)/.exec(name)?.[1] ?? []);
 }

@@ -3,7 +3,7 @@
 import { create, type DescMessage, type DescMethodUnary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { expectedFailureOf } from "../../harness/known_limits.ts";
+import { expectedFailureName } from "../expected_failures.ts";
 import { AS_ROOT, startCall } from "./connection.ts";
 import type { FailoverWriter } from "./failover_writer.ts";
 import { ELECTION_TICKS, type Machine, TICK_MS } from "./machine.ts";
@@ -22,7 +22,7 @@ const LOSS_MS_MAX = 4000;
 export const LOST_LINK = "it lost its link to the leader";
 
 /** A fault has hit a member that was still recovering from an earlier one. */
-export const SECOND_FAULT = `of an ${expectedFailureOf("A write times out although its member is healthy")}` as const;
+export const SECOND_FAULT = `of an ${expectedFailureName("A write times out although its member is healthy")}` as const;
 
 /** A time in which the calls at a machine may fail, because of what the simulation has done to it. */
 export interface Excuse {
