@@ -245,13 +245,15 @@ class Failovers {
     const hasLeaderChanged = this.#world.leaders.some(({ sinceMs }) => isDuring(sinceMs));
     if (hasLeaderChanged && this.#meets("etcd", write, endMs)) return "it met etcd";
     const lacksEpochs = this.#meets("etcd", write, endMs);
-    const excuse = this.#excusesDuring(write, endMs).find(({ reason }) => reason !== LOST_LINK || lacksEpochs);
+    const excuses = this.#excusesDuring(write, endMs);
+    const excuse = excuses.find(({ reason }) => reason !== SECOND_FAULT && (reason !== LOST_LINK || lacksEpochs));
     if (excuse !== undefined) return excuse.reason;
     if (endMs - beganMs <= 5000) return undefined;
+    if (excuses.some(({ reason }) => reason === SECOND_FAULT)) return SECOND_FAULT;
     const campaigns = raft.filter(({ role, ms }) => role.endsWith("candidate") && ms <= endMs);
     if (campaigns.at(-1)!.ms > endMs - RECOVERY_MS) return "elections took all its time";
     // A write outlasts one loss of its member's links, but not always a second fault right after it.
-    const lossCount = this.#excusesDuring(write, endMs).length;
+    const lossCount = excuses.length;
     if (lossCount === 0 || (lossCount === 1 && !hasLeaderChanged)) return undefined;
     return SECOND_FAULT;
   }
