@@ -32,6 +32,7 @@ export const BREAKS: readonly Break[] = [
     ],
   },
   { title: "The chart applies a `terminationGracePeriodSeconds` of 604800." },
+  { title: "A member refuses a CA bundle that ends within a certificate." },
   { title: "On Linux, the executable calls `memfd_create`." },
   { title: "Commands refuse a doubtful target that they only warned of." },
   { title: "`export` replaces a JSON export only with `--force`." },

@@ -129,6 +129,14 @@ test("the public name is no way around --client-cert-auth", async () => {
   await member.logs("client didn't provide a certificate");
 });
 
+test("a certificate that no client could get does not replace one that works", async () => {
+  await launch();
+  await member.logs(SERVING);
+  await issue("renewed", { names: ["127.0.0.1"] });
+  expect(await handshake("-servername", "app.example.com")).toEqual(["public", false]);
+  expect(await asRoot("status")).toContain("cannot load a changed key or certificate file");
+});
+
 test("a certificate that no client could get stops the start", async () => {
   await issue("public", { names: ["127.0.0.1"] });
   await launch();
