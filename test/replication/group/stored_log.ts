@@ -84,7 +84,8 @@ export class StoredLog {
     wal.append = async (hardState, entries, mustSync) => {
       // A write that shortens the log is atomic. Otherwise a commit index that covers its entries follows with the next.
       const indexes = entries.map(({ index }) => index);
-      const isAtomic = entries.length > 0 && Math.max(this.lastIndex, ...indexes) > indexes.at(-1)!;
+      // The WAL's last index can belong to a tail that a snapshot has replaced.
+      const isAtomic = entries.length > 0 && Math.max(wal.lastIndex, ...indexes) > indexes.at(-1)!;
       const commitMax = isAtomic ? Infinity : Math.min(...indexes) - 1;
       if (isAtomic) this.#commitBeforeAtomic = this.#given.commit;
       this.#onAppending(hardState, entries);
