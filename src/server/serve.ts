@@ -36,6 +36,7 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
       tellRemoved(log, error);
       return 1;
     }
+    await log.flush();
     log.fatal("failed to start", { error });
     return 1;
   }

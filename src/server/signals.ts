@@ -38,6 +38,7 @@ export async function runUntilEnd(
     return 0;
   }
   if (end instanceof Error) {
+    await log.flush();
     log.fatal("the server cannot continue", { error: end });
     return 1;
   }

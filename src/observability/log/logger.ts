@@ -30,7 +30,10 @@ export interface ProcessLogger extends Logger {
   readonly droppedCount: number;
   /** Whether an output has dropped lines, and accepted none since. */
   readonly isDropping: boolean;
-  /** Logs why the process is about to exit, and waits for the disk. The caller must end the process itself. */
+  /**
+   * Logs why the process is about to exit, and waits for the disk. The caller must end the process itself. A caller
+   * that can wait calls `flush` first, because the lines of an unfinished background write could follow this one.
+   */
   fatal(message: string, fields?: LogFields): void;
   /** Changes the minimum level, also for all named loggers. */
   setLevel(level: LogLevel): void;
