@@ -19,8 +19,8 @@ const VERDICT = "test/cluster/autopilot/verdict.test.ts";
 
 export const RARE_BUGS: Readonly<Record<string, RareBug>> = {
   // In the world of members.
-  "skip-checkpoint-fsync": { seed: 34, testFile: "test/storage/bolt/crash.sweep.test.ts" },
-  "judge-membership-change-once": { seed: 30, testFile: "test/member/cluster/reconfiguration.test.ts" },
+  "skip-checkpoint-fsync": { seed: 58, testFile: "test/storage/bolt/crash.sweep.test.ts" },
+  "judge-membership-change-once": { seed: 26, testFile: "test/member/cluster/reconfiguration.test.ts" },
   "retry-publication-at-once": { seed: 30, testFile: "test/member/startup/publication.test.ts" },
   "fence-for-an-older-leader": { seed: 28, testFile: REPEATED_WRITES },
   "post-a-fence-to-an-older-program": { seed: 4, testFile: "test/cluster/peer/fence.test.ts" },
