@@ -84,6 +84,9 @@ export const toolsMemory: Case = {
     rmSync(path("keys.export"));
     const directory = ["--data-dir", path("restored")];
     await run("snapshot restore", "snapshot", "restore", snapshot, ...directory);
+    rmSync(path("restored"), { recursive: true });
+    // By default a restore compacts at a higher revision, which changes the hash.
+    await run("snapshot restore", "snapshot", "restore", snapshot, ...directory, "--bump-revision=0");
     rmSync(snapshot);
     await run("defrag", "defrag", ...directory);
     await run("migrate", "migrate", ...directory, "--target-version", "3.6");
