@@ -3,6 +3,8 @@
  * command has reported (invariants 1 and 4).
  */
 import { readdirSync, rmSync } from "node:fs";
+import { basename } from "node:path";
+import { expectedFailureOf } from "../../harness/known_limits.ts";
 import { delay } from "../../harness/until.ts";
 import type { Random } from "../../robustness/context.ts";
 import { BACKUP_URL } from "../../robustness/pods/deployment.ts";
@@ -74,9 +76,15 @@ async function complete(life: Life, random: Random, machine: Machine, args: read
   const interruption = maybeInterruption(random, COMMAND_MS);
   const first = await life.operator.runOn(machine, all, { interruption });
   // Without locks, another event may have made the command fail.
-  const last = first.code === 0 || (interruption === undefined && life.hasLocks)
+  let last = first.code === 0 || (interruption === undefined && life.hasLocks)
     ? first
     : await life.operator.runOn(machine, all);
+  if (interruption?.signal === "SIGKILL" && last.text.includes(`wal-dir "${WAL_DIRECTORY}" exists`)) {
+    // The operator follows the manual's advice.
+    life.story.comment(expectedFailureOf("A killed restore leaves its WAL"));
+    rmSync(`${machine.disk.wal!.path}/${basename(WAL_DIRECTORY)}`, { recursive: true });
+    last = await life.operator.runOn(machine, all);
+  }
   // The interruption may have come after the work was done, or nearly so.
   if (last !== first && /not empty|an earlier run has made|Finished the recovery/.test(last.text)) return first.text;
   if (last.code !== 0) life.story.abort(4, `\`${args[0]} ${args[1]}\` cannot be completed`, last.text);
