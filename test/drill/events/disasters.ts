@@ -80,7 +80,7 @@ async function complete(life: Life, random: Random, machine: Machine, args: read
     ? first
     : await life.operator.runOn(machine, all);
   if (interruption?.signal === "SIGKILL" && last.text.includes(`wal-dir "${WAL_DIRECTORY}" exists`)) {
-    // The operator follows the manual's advice.
+    // No member has started, so of the manual's advice only the removal of the WAL is needed.
     life.story.comment(expectedFailureOf("A killed restore leaves its WAL"));
     rmSync(`${machine.disk.wal!.path}/${basename(WAL_DIRECTORY)}`, { recursive: true });
     last = await life.operator.runOn(machine, all);
