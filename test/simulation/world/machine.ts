@@ -149,6 +149,7 @@ export class Machine {
   /** So many of its next processes lose power while they recover, or at one of their first appends. */
   failingStartCount = 0;
   process: Process | undefined;
+  lastPowerLossMs = -Infinity;
   /** It was to start again while the process, told to stop, had not ended. */
   #isStartDue = false;
   /** Its member was removed from the cluster, or is about to be: it is not started any more. */
@@ -259,6 +260,7 @@ export class Machine {
 
   /** The power goes: what was not synced may be lost. */
   crash(): void {
+    this.lastPowerLossMs = this.#world.scheduler.nowMs;
     this.#end("the power goes", (host) => host.losePower());
     this.#replaceDisk(this.disk.crash(this.#diskOptions()));
   }

@@ -12,6 +12,7 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { administer, begin, cut, ELECTION_MS, LOST_LINK, move, type Scene } from "./failover_events.ts";
 import { type Machine, peerUrlOf, SNAPSHOT_COUNT, TICK_MS } from "./machine.ts";
+import type { World } from "./world.ts";
 
 /** The longest call. After a lost or overtaken append, a stalled follower reports its receipt with the next heartbeat. */
 const PROMPT_MS = 3 * TICK_MS;
@@ -198,14 +199,26 @@ function callFor(scene: Scene, machine: Machine, durationMs: number, limitMs: nu
   }
 }
 
+/**
+ * After a power loss, a peer opens its streams from that member again only once they have timed out. Until then, appends
+ * travel in separate requests, which overtake each other. A stalled follower then gets one message per heartbeat, and a
+ * message of the simulation holds only about two entries.
+ */
+function awaitsLeadersStreams(world: World, machine: Machine): boolean {
+  const leader = world.leaderMachine();
+  if (leader === undefined || leader === machine) return false;
+  return world.scheduler.nowMs < leader.lastPowerLossMs + world.setup.peerTimeoutMs + ELECTION_MS;
+}
+
 function call(scene: Scene, machine: Machine, limitMs: number): void {
   const { world, random } = scene;
   const name = random.pick(Object.keys(CALLS));
   const startMs = world.scheduler.nowMs;
+  const allowedMs = awaitsLeadersStreams(world, machine) ? Math.max(limitMs, HAND_OVER_MS) : limitMs;
   const isDone = CALLS[name](scene, machine);
   const tookMs = world.scheduler.nowMs - startMs;
   world.coverage.count("judged: calls during a stall");
-  if (isDone && tookMs <= limitMs) return;
+  if (isDone && tookMs <= allowedMs) return;
   world.violation(
     `a ${name} at ${machine.name} ${isDone ? "takes" : "fails after"} ${tookMs.toFixed(0)} ms in a stall`,
   );
