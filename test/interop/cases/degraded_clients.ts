@@ -22,6 +22,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { streamModule } from "../../browser/balancers/balancers.ts";
 import { blocksOf } from "../../docs/page.ts";
 import { delay, until } from "../../harness/until.ts";
 import { execute } from "../../processes/execute.ts";
@@ -162,6 +163,7 @@ function caseOf(state: string, impairment: Impairment, variant: Variant): Case {
       ...[...MACHINES, goProgram("leaseholder"), JETCD, PYTHON_CLIENTS, NODE_ETCD3, PATRONI],
       { provide: () => void debianPackages() },
       ...isBalanced ? Object.values(BALANCERS).map(({ program }) => program) : [],
+      ...isBalanced ? [{ provide: streamModule }] : [],
     ],
     isTimed: true,
     async run(context) {
