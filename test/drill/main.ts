@@ -245,6 +245,7 @@ async function runAndReport(plan: Plan): Promise<boolean> {
       `${operationCount} register operations, whole for ${Math.round(wholeSeconds)} s): ${describeSetup(setup)}`,
   );
   if (excusedCount > 0) console.log(outcome.lines.filter((line) => EXCUSE.test(line)).join("\n"));
+  for (const line of outcome.lines.filter((line) => line.includes("expected failure: "))) console.log(line);
   // The tiers print only lines that begin with a result.
   if (ending !== undefined && violations.length === 0) {
     console.log(`skip seed ${seed}: it has ended early, and its last episode is not verified: ${ending}`);
