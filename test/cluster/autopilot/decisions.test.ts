@@ -191,6 +191,7 @@ test.each<[string, Situation, string]>([
     "SHRINK_DISPUTED",
   ],
   ["a stalled voter", STALLED, "VOTERS_UNREADY"],
+  ["a stalled quorum and a spare", { ...STALLED, stalled: ["b", "c"], applicants: ["d"] }, "QUORUM_UNREADY"],
   ["a stalled learner", { ...STALLED, learners: ["c"] }, "LEARNER_STALLED"],
   [
     "a spare that only a follower lists",
