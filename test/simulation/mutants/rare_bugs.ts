@@ -26,7 +26,7 @@ export const RARE_BUGS: Readonly<Record<string, RareBug>> = {
   "post-a-fence-to-an-older-program": { seed: 4, testFile: "test/cluster/peer/fence.test.ts" },
   "renew-behind-newer-writes": { seed: 22, testFile: REPEATED_WRITES },
   "append-an-old-epoch": { seed: 44, testFile: RAFT_RULES },
-  "catch-up-ahead-of-the-wal": { seed: 31, testFile: STALLED_DISK },
+  "catch-up-ahead-of-the-wal": { seed: 61, testFile: STALLED_DISK },
   "stop-with-an-incomplete-wal": { seed: 111, testFile: STALLED_DISK },
   "renew-without-quorum": { seed: 97, testFile: "test/member/leases/lease_failover.test.ts" },
   // In deployments.
