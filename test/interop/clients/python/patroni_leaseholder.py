@@ -23,6 +23,9 @@ dcs._client.set_base_uri(urls[0])
 dcs.get_cluster()
 assert dcs.attempt_to_acquire_leader()
 lease = dcs._lease
+# The change of member makes Patroni rebuild its cache, which can then lack the leader key until a watch delivers it.
+while dcs.get_cluster().leader is None:
+    time.sleep(0.1)
 
 
 def say(line):
