@@ -250,6 +250,9 @@ class Failovers {
     if (excuse !== undefined) return excuse.reason;
     if (endMs - beganMs <= 5000) return undefined;
     if (excuses.some(({ reason }) => reason === SECOND_FAULT)) return SECOND_FAULT;
+    // A member that catches up from its leader's WAL waits for each read of it.
+    const readers = this.#world.leaders.map((leader) => leader.process).filter((leader) => leader !== process);
+    if (readers.some(({ stalledReadMs }) => stalledReadMs.some(isDuring))) return SECOND_FAULT;
     const campaigns = raft.filter(({ role, ms }) => role.endsWith("candidate") && ms <= endMs);
     if (campaigns.at(-1)!.ms > endMs - RECOVERY_MS) return "elections took all its time";
     // A write outlasts one loss of its member's links, but not always a second fault right after it.

@@ -109,6 +109,8 @@ export class Process {
   hadSlowDisk = false;
   /** While this is set, every read of its WAL for a follower fails. */
   cannotReadWal = false;
+  /** When those reads began that its disk has delayed for longer than an election timeout. */
+  readonly stalledReadMs: number[] = [];
   /** What the next entry that is applied in steps has besides. */
   largeEntry: LargeEntry | undefined;
   /** The members to which its messages of Raft are lost. */
@@ -500,6 +502,7 @@ export class Machine {
     const isLate = this.#random.chance(0.05);
     if (isLate) this.#world.coverage.count("late reads of the WAL");
     const delayMs = this.#random.between(0.1, isLate ? 2 * ELECTION_TICKS * TICK_MS : 10);
+    if (delayMs > ELECTION_TICKS * TICK_MS) process.stalledReadMs.push(this.#world.scheduler.nowMs);
     return new Promise((resolve) => void process.time.run(delayMs, resolve));
   }
 
