@@ -29,6 +29,8 @@ const DEFINITE: ReadonlySet<Code> = new Set([
 /** What members without a vote say to most requests: others are to be asked. */
 const NOT_FOR_LEARNERS = "etcdserver: rpc not supported for learner";
 const DISK_STALLED = "keelson: this member's disk is stalled; use another member";
+const FALLING_BEHIND =
+  "keelson: this member is falling behind for lack of space; it serves again once it has more disk space or memory";
 
 export class Client {
   readonly #world: World;
@@ -138,7 +140,7 @@ export class Client {
     const why = error instanceof RpcError ? error.message : "no answer";
     world.coverage.count(`operations of unknown outcome`);
     world.story.tell(() => `client ${this.#number} hears: ${why}`);
-    const isBehind = why === DISK_STALLED && process.hadSlowDisk;
+    const isBehind = (why === DISK_STALLED && process.hadSlowDisk) || (why === FALLING_BEHIND && process.hasFailedDisk);
     if (error instanceof RpcError && (error.code === Code.INTERNAL || (why.startsWith("keelson") && !isBehind))) {
       world.violation(`${operationText(operation)} was answered ${error.code} ${error.message}`);
     }
