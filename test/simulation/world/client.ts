@@ -31,6 +31,8 @@ const NOT_FOR_LEARNERS = "etcdserver: rpc not supported for learner";
 const DISK_STALLED = "keelson: this member's disk is stalled; use another member";
 const FALLING_BEHIND =
   "keelson: this member is falling behind for lack of space; it serves again once it has more disk space or memory";
+/** A member that had no space for a snapshot refuses calls for up to 15 s, and notices their end at its next tick. */
+const NO_SPACE_MS = 16_000;
 
 export class Client {
   readonly #world: World;
@@ -140,7 +142,8 @@ export class Client {
     const why = error instanceof RpcError ? error.message : "no answer";
     world.coverage.count(`operations of unknown outcome`);
     world.story.tell(() => `client ${this.#number} hears: ${why}`);
-    const isBehind = (why === DISK_STALLED && process.hadSlowDisk) || (why === FALLING_BEHIND && process.hasFailedDisk);
+    const lacksSpace = world.scheduler.nowMs < process.snapshotLackedSpaceMs + NO_SPACE_MS;
+    const isBehind = (why === DISK_STALLED && process.hadSlowDisk) || (why === FALLING_BEHIND && lacksSpace);
     if (error instanceof RpcError && (error.code === Code.INTERNAL || (why.startsWith("keelson") && !isBehind))) {
       world.violation(`${operationText(operation)} was answered ${error.code} ${error.message}`);
     }

@@ -250,15 +250,21 @@ class Failovers {
     if (excuse !== undefined) return excuse.reason;
     if (endMs - beganMs <= 5000) return undefined;
     if (excuses.some(({ reason }) => reason === SECOND_FAULT)) return SECOND_FAULT;
-    // A member that catches up from its leader's WAL waits for each read of it.
-    const readers = this.#world.leaders.map((leader) => leader.process).filter((leader) => leader !== process);
-    if (readers.some(({ stalledReadMs }) => stalledReadMs.some(isDuring))) return SECOND_FAULT;
     const campaigns = raft.filter(({ role, ms }) => role.endsWith("candidate") && ms <= endMs);
     if (campaigns.at(-1)!.ms > endMs - RECOVERY_MS) return "elections took all its time";
+    if (endMs - beganMs - this.#lateReadMs(write, endMs) <= 5000) return SECOND_FAULT;
     // A write outlasts one loss of its member's links, but not always a second fault right after it.
     const lossCount = excuses.length;
     if (lossCount === 0 || (lossCount === 1 && !hasLeaderChanged)) return undefined;
     return SECOND_FAULT;
+  }
+
+  /** How long the write's member, which was catching up from a leader's WAL, has waited for that leader's disk. */
+  #lateReadMs({ process, beganMs }: Write, endMs: number): number {
+    const readers = new Set(this.#world.leaders.map((leader) => leader.process));
+    return [...readers].flatMap(({ lateReads }) => lateReads)
+      .filter(({ behind }) => behind.includes(process.machine))
+      .reduce((sum, read) => sum + Math.max(0, Math.min(read.endMs, endMs) - Math.max(read.startMs, beganMs)), 0);
   }
 
   #excusesDuring({ process, beganMs }: Write, endMs: number): Excuse[] {

@@ -105,12 +105,14 @@ export class Process {
   proposalsArriveMs: number | undefined;
   /** A disk operation was made to fail: the member may end itself. */
   hasFailedDisk = false;
+  /** When the disk last claimed to be full while a snapshot was received. */
+  snapshotLackedSpaceMs = -Infinity;
   /** A disk operation has taken so long that the member may be behind because of it. */
   hadSlowDisk = false;
   /** While this is set, every read of its WAL for a follower fails. */
   cannotReadWal = false;
-  /** When those reads began that its disk has delayed for longer than an election timeout. */
-  readonly stalledReadMs: number[] = [];
+  /** Those reads that its disk has delayed, with the machines whose next entries had left its memory by then. */
+  readonly lateReads: { readonly startMs: number; readonly endMs: number; readonly behind: readonly Machine[] }[] = [];
   /** What the next entry that is applied in steps has besides. */
   largeEntry: LargeEntry | undefined;
   /** The members to which its messages of Raft are lost. */
@@ -488,9 +490,13 @@ export class Machine {
     this.#armed = undefined;
     this.#world.story.tell(() => `${this.name}: ${JSON.stringify(fault)} at ${operation.kind} of ${operation.path}`);
     this.#world.coverage.count(typeof fault === "string" ? `power gone at a disk operation` : "disk operations failed");
-    if (typeof fault === "object") {
-      if (this.process !== undefined) this.process.hasFailedDisk = true;
-    } else this.#world.onPowerLoss(this);
+    if (typeof fault === "string") this.#world.onPowerLoss(this);
+    else if (this.process !== undefined) {
+      this.process.hasFailedDisk = true;
+      if ("fail" in fault && fault.fail === "ENOSPC" && operation.path.endsWith("-received.db")) {
+        this.process.snapshotLackedSpaceMs = this.#world.scheduler.nowMs;
+      }
+    }
     return fault;
   }
 
@@ -502,7 +508,12 @@ export class Machine {
     const isLate = this.#random.chance(0.05);
     if (isLate) this.#world.coverage.count("late reads of the WAL");
     const delayMs = this.#random.between(0.1, isLate ? 2 * ELECTION_TICKS * TICK_MS : 10);
-    if (delayMs > ELECTION_TICKS * TICK_MS) process.stalledReadMs.push(this.#world.scheduler.nowMs);
+    if (isLate) {
+      const { scheduler: { nowMs }, machines } = this.#world;
+      const { offset } = process.observer.raft!.log;
+      const behind = machines.filter((other) => (other.process?.observer.raft?.log.lastIndex ?? Infinity) < offset);
+      process.lateReads.push({ startMs: nowMs, endMs: nowMs + delayMs, behind });
+    }
     return new Promise((resolve) => void process.time.run(delayMs, resolve));
   }
 

@@ -207,6 +207,7 @@ function callFor(scene: Scene, machine: Machine, durationMs: number, limitMs: nu
 function awaitsLeadersStreams(world: World, machine: Machine): boolean {
   const leader = world.leaderMachine();
   if (leader === undefined || leader === machine) return false;
+  if (machine.diskState.stalledUntilMs <= world.scheduler.nowMs) return false;
   return world.scheduler.nowMs < leader.lastPowerLossMs + world.setup.peerTimeoutMs + ELECTION_MS;
 }
 
