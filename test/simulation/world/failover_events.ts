@@ -27,7 +27,7 @@ export const SECOND_FAULT = `of an ${expectedFailureName("A write times out alth
 /** A time in which the calls at a machine may fail, because of what the simulation has done to it. */
 export interface Excuse {
   readonly machine: Machine;
-  readonly reason: "it was cut off" | "it was behind" | typeof LOST_LINK | typeof SECOND_FAULT;
+  readonly reason: "it was cut off" | "it was behind" | "it was paused" | typeof LOST_LINK | typeof SECOND_FAULT;
   readonly startMs: number;
   readonly endMs: number;
 }
@@ -48,8 +48,10 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
   "leader killed": (scene) => restart(scene, () => scene.leader.kill()),
   "leader loses power": (scene) => restart(scene, () => scene.leader.crash()),
   "leader stopped": (scene) => restart(scene, () => scene.leader.stop()),
-  "leader paused"({ world, random, leader, wait }) {
+  "leader paused"({ world, random, leader, wait, excuse }) {
     const ms = random.pick([random.between(ELECTION_MS, 4 * ELECTION_MS), LONG_PAUSE_MS]);
+    // The calls that it has already begun are past their timeout when it continues.
+    if (ms === LONG_PAUSE_MS) excuse(leader, "it was paused", 0);
     leader.process!.time.pauseUntil(world.scheduler.nowMs + ms);
     wait(ms);
   },
