@@ -1,6 +1,6 @@
 /**
- * Data written by the executables of earlier commits, which every later version must open. `record_fixtures.ts` writes
- * them; they are never recorded again. Each is one file in `fixtures`:
+ * Data written by the executables of earlier commits, which every later version must open. The `record_*.ts` scripts
+ * write them; they are never recorded again. Each is one file in `fixtures`:
  *
  *   data-COMMIT.tar.gz      killed/  stopped/     data directories after SIGKILL and after SIGTERM
  *                           snapshot.db           saved from the member before it was stopped
@@ -28,6 +28,12 @@
  *                                                 least `IDLE_MS` old at the stop
  *                           held/                 from 0.4.0 on: the data of another member, with a hold in member/history
  *                           hold.json             the code and facts that this member reported
+ *                           succeeded/            from 0.11.0 on: its backup, which a restored cluster has continued
+ *   provisioned-COMMIT.tar.gz  data/              from 0.11.0 on: a stopped member with member/users-applied, which has
+ *                                                 applied `users.yaml`. Its role "app" also got "manual/" by hand
+ *                           store/                its backup, in which "key" is "latest"
+ *                           survivor/             a copy of data/ in which it is "earlier", with backup/location.json
+ *                           restored.db           from `backup restore --output`; it records its ancestors
  *
  * A state is the output of test/interop/state: keys, events, the KV hash, leases, members, users and roles. Where
  * authentication is enabled, the user is root:root.
@@ -37,8 +43,9 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Hold } from "../../src/cluster/membership/standing.ts";
 import { until } from "../harness/until.ts";
+import { executeOrThrow } from "../processes/execute.ts";
 
-export const FIXTURE_DIRECTORY: string = join(import.meta.dirname, "fixtures");
+const FIXTURE_DIRECTORY: string = join(import.meta.dirname, "fixtures");
 /** The members advertised this client port and the next as peer port; their ids are hashes of that URL. */
 export const FIXTURE_ADVERTISED_PORT = 21390;
 /** The peer address of the self-managing member; its client port is one less. */
@@ -47,6 +54,15 @@ export const MANAGED_ENDPOINT = "https://127.0.0.1:21392";
 /** The held member has the same address, and no TLS. */
 export const HELD_ENDPOINT = "http://127.0.0.1:21392";
 const SINGLE_MEMBER = ["--cluster-peers", MANAGED_ADDRESS, "--cluster-size", "1", "--cluster-address", MANAGED_ADDRESS];
+/** A data directory records the absolute paths of its users file and its backup. This one is valid wherever it is unpacked. */
+const WORKING_DIRECTORY = "/proc/self/cwd";
+export const PROVISIONED_STORE = `file://${WORKING_DIRECTORY}/store`;
+/** The member runs in the fixture's folder. */
+export const PROVISIONED_FLAGS: readonly string[] = [
+  ...SINGLE_MEMBER,
+  ...["--name", "provisioned", "--bcrypt-cost", "4", "--auth-users-file", `${WORKING_DIRECTORY}/users.yaml`],
+];
+export const PROVISIONED_CLIENT: readonly string[] = ["--endpoints", HELD_ENDPOINT, "--user", "root:root"];
 export const EXPORT_NAMES = ["acme.export", "acme.json", "acme.yaml"];
 /** Enough values of 1 MiB for an index file. */
 export const MANAGED_LARGE_COUNT = 80;
@@ -91,6 +107,14 @@ export function managedFlags(folder: string): string[] {
   return [...SINGLE_MEMBER, "--data-dir", join(folder, "data"), "--secret-file", join(folder, "secret")];
 }
 
+/** A users file whose role "app" may read these prefixes. */
+export function usersFileOf(prefixes: readonly string[]): string {
+  return JSON.stringify({
+    roles: [{ name: "app", permissions: prefixes.map((prefix) => ({ access: "read", prefix })) }],
+    users: [{ name: "root", "password-file": "root-password", roles: ["root"] }, { name: "ann", roles: ["app"] }],
+  });
+}
+
 export function heldFlags(dataDirectory: string): string[] {
   return [...SINGLE_MEMBER, "--name", "held", "--data-dir", dataDirectory];
 }
@@ -108,9 +132,14 @@ export async function waitForHold(): Promise<Hold> {
 }
 
 /** Such as "data-552e87d". */
-export function fixtureNames(kind: "data" | "archive" | "logins" | "jwt" | "managed"): string[] {
+export function fixtureNames(kind: "data" | "archive" | "logins" | "jwt" | "managed" | "provisioned"): string[] {
   return readdirSync(FIXTURE_DIRECTORY).filter((file) => file.startsWith(`${kind}-`)).sort()
     .map((file) => file.replace(".tar.gz", ""));
+}
+
+export async function packFixture(name: string, folder: string): Promise<void> {
+  const options = ["--sparse", "--sort=name", "--numeric-owner", "-I", "gzip -9"];
+  await executeOrThrow("tar", [...options, "-cf", join(FIXTURE_DIRECTORY, `${name}.tar.gz`), "-C", folder, "."]);
 }
 
 /** Unpacks a fixture into a new folder below `directory`, and returns that folder. */

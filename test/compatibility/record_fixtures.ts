@@ -3,7 +3,7 @@
  *
  *   bun test/compatibility/record_fixtures.ts COMMIT EXECUTABLE [--without-archive] [--without-auth]
  *
- * record_managed.ts writes the fixture of a self-managing member.
+ * record_managed.ts and record_provisioned.ts write its other fixtures.
  */
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,11 +17,11 @@ import { execute, executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
 import {
   FIXTURE_ADVERTISED_PORT,
-  FIXTURE_DIRECTORY,
   jwtFlags,
   type Jwts,
   type Logins,
   LOGINS_FLAGS,
+  packFixture,
   RETENTION_RAN_MS,
   RETENTIONS,
   revisionOf,
@@ -61,9 +61,7 @@ async function record(
   try {
     await server.start();
     await fill(server, output);
-    const options = ["--sparse", "--sort=name", "--numeric-owner", "-I", "gzip -9"];
-    const path = join(FIXTURE_DIRECTORY, `${kind}-${commit}.tar.gz`);
-    await executeOrThrow("tar", [...options, "-cf", path, "-C", output, "."]);
+    await packFixture(`${kind}-${commit}`, output);
   } finally {
     await server.stop("SIGKILL");
     rmSync(directory, { recursive: true });
@@ -163,16 +161,18 @@ async function recordArchives(server: Server, output: string): Promise<void> {
     return state;
   };
   const first = await populate(server, 1);
-  const archivers = archives.map(([name, keyFlags]) => {
-    mkdirSync(join(output, name));
-    const work = join(output, "..", name);
-    return new Process(`${work}.log`).launch([
-      ...[executable, "backup", "run", "--to", urlOf(name), "--data-dir", server.dataDirectory, "--work-dir", work],
-      ...["--backup-interval", "1s", "--endpoints", server.endpoint, ...login, ...keyFlags],
-    ]);
-  });
+  const archivers: Process[] = [];
   try {
-    await stored(first);
+    // They start in turn, because each records its backup in the same file of the data directory.
+    for (const [name, keyFlags] of archives) {
+      mkdirSync(join(output, name));
+      const work = join(output, "..", name);
+      archivers.push(new Process(`${work}.log`).launch([
+        ...[executable, "backup", "run", "--to", urlOf(name), "--data-dir", server.dataDirectory, "--work-dir", work],
+        ...["--backup-interval", "1s", "--endpoints", server.endpoint, ...login, ...keyFlags],
+      ]));
+      await waitForRevision(urlOf(name), keyFlags, revisionOf(first));
+    }
     writeFileSync(join(output, "earlier.txt"), await stored(await populate(server, 2)));
     writeFileSync(join(output, "latest.txt"), await stored(await populate(server, 3)));
   } finally {

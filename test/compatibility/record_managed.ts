@@ -1,5 +1,5 @@
 /** Writes a release's fixture of a self-managing member: `bun test/compatibility/record_managed.ts COMMIT EXECUTABLE`. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { delay, until } from "../harness/until.ts";
@@ -7,7 +7,6 @@ import { execute, executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
 import {
   EXPORT_NAMES,
-  FIXTURE_DIRECTORY,
   HELD_ENDPOINT,
   heldFlags,
   IDLE_MS,
@@ -15,6 +14,7 @@ import {
   MANAGED_LARGE_COUNT,
   managedFlags,
   managedLargeValue,
+  packFixture,
   waitForHold,
 } from "./fixtures.ts";
 
@@ -55,15 +55,7 @@ try {
   await delay(2 * IDLE_MS);
   await member.stop("SIGTERM");
   await recordHold();
-  const options = ["--sparse", "--sort=name", "--numeric-owner", "-I", "gzip -9"];
-  await executeOrThrow("tar", [
-    ...options,
-    "-cf",
-    join(FIXTURE_DIRECTORY, `managed-${commit}.tar.gz`),
-    "-C",
-    folder,
-    ".",
-  ]);
+  await packFixture(`managed-${commit}`, folder);
 } finally {
   await member.stop("SIGKILL");
   rmSync(directory, { recursive: true });
@@ -96,5 +88,6 @@ async function recordHold(): Promise<void> {
   mkdirSync(store);
   await runOn(oldVolume, [], () => putAndBackUp("old"));
   await runOn(join(directory, "new"), ["--restore-if-empty"], () => putAndBackUp("new"));
+  cpSync(store, join(folder, "succeeded"), { recursive: true });
   await runOn(oldVolume, [], async () => writeFileSync(join(folder, "hold.json"), JSON.stringify(await waitForHold())));
 }

@@ -1,5 +1,5 @@
 import { deepEqual, match, ok, rejects } from "node:assert/strict";
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { Archive } from "../../../src/backup/mod.ts";
 import { parseDuration } from "../../../src/base/text/duration.ts";
@@ -8,6 +8,7 @@ import { silentLogger } from "../../../src/io/log.ts";
 import { systemCompression } from "../../../src/io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk } from "../../../src/io/system/mod.ts";
 import { RevisionTimes } from "../../../src/member/facade/revision_times.ts";
+import { IncarnationFile } from "../../../src/member/mod.ts";
 import {
   EXPORT_NAMES,
   FIXTURE_ADVERTISED_PORT,
@@ -23,14 +24,18 @@ import {
   MANAGED_LARGE_COUNT,
   managedFlags,
   managedLargeValue,
+  PROVISIONED_CLIENT,
+  PROVISIONED_FLAGS,
   RETENTION_RAN_MS,
   RETENTIONS,
   revisionOf,
   unpackFixture,
+  usersFileOf,
   waitForHold,
 } from "../../compatibility/fixtures.ts";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import type { Server, ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
@@ -50,12 +55,14 @@ export const storedData: Case = {
     const logins = fixtureNames("logins");
     const jwts = fixtureNames("jwt");
     const managed = fixtureNames("managed");
+    const provisioned = fixtureNames("provisioned");
     for (const name of data) await openData(context, unpackFixture(name, context.directory));
     for (const name of archives) await openArchives(context, unpackFixture(name, context.directory));
     for (const name of logins) await openLogins(context, unpackFixture(name, context.directory));
     for (const name of jwts) await openJwts(context, unpackFixture(name, context.directory));
     for (const name of managed) await openManaged(context, unpackFixture(name, context.directory));
-    return [...data, ...archives, ...logins, ...jwts, ...managed].join(", ");
+    for (const name of provisioned) await openProvisioned(context, unpackFixture(name, context.directory));
+    return [...data, ...archives, ...logins, ...jwts, ...managed, ...provisioned].join(", ");
   },
 };
 
@@ -208,6 +215,46 @@ async function openManaged(context: Context, folder: string): Promise<void> {
   if (existsSync(join(folder, "cluster.txt"))) await replaceExport(context, folder, connection);
   await member.stop("SIGKILL");
   if (existsSync(join(folder, "held"))) await openHeld(context, folder);
+  if (existsSync(join(folder, "succeeded"))) await restoreSuccessor(context, folder);
+}
+
+/** The backup has the timelines of a cluster and of its restored successor. A restore takes the successor's. */
+async function restoreSuccessor(context: Context, folder: string): Promise<void> {
+  const directory = join(folder, "successor");
+  const from = `file://${join(folder, "succeeded")}`;
+  await context.keelson(["backup", "restore", "--from", from, "--data-dir", directory, ...IDENTITY]);
+  const server = await start(context, "subject", directory);
+  const value = await context.keelson(["get", "volume", "--print-value-only", "--endpoints", server.endpoint]);
+  expectEqual("the successor's data is not restored", "new\n", value.stdout);
+  await server.stop("SIGKILL");
+}
+
+async function openProvisioned(context: Context, folder: string): Promise<void> {
+  const keelson = async (...args: string[]) => (await context.keelson(args, { directory: folder })).stdout;
+  const call = (...args: string[]) => keelson(...args, ...PROVISIONED_CLIENT).catch(() => "");
+  const launch = (name: string) => {
+    const command = [...context.subject, ...PROVISIONED_FLAGS, "--data-dir", name];
+    return context.adopt(new Process(join(folder, `${name}.log`)).launch(command, { directory: folder }));
+  };
+
+  // Only the survivor's record of its backup leads to the last write.
+  await keelson("recover", "--data-dir", "survivor", "--yes");
+  const recovered = launch("survivor");
+  const value = await until(async () => await call("get", "key", "--print-value-only") || undefined, "it serves");
+  expectEqual("recover has not used the member's backup", "latest\n", value);
+  await recovered.stop("SIGKILL");
+
+  // Only the record of the applied file tells a grant that has left the file from one that was made by hand.
+  writeFileSync(join(folder, "users.yaml"), usersFileOf(["kept/"]));
+  const member = launch("data");
+  const grants = async () => (await call("role", "get", "app")).match(/(?<=\[)\w+\//g)?.join();
+  await member.reaches(async () => await grants() === "kept/,manual/", "revokes only what has left the file");
+  await member.stop("SIGKILL");
+
+  await keelson("snapshot", "restore", "restored.db", "--data-dir", "from-file");
+  const historyOf = async (name: string) => (await IncarnationFile.open(systemDisk, join(folder, name))).record.history;
+  const [parent] = (await historyOf("from-file")).ancestors;
+  deepEqual(parent.marks, (await historyOf("data")).marks, "the file's ancestors were not read");
 }
 
 /** The notes are read, whatever follows them in the file. */
