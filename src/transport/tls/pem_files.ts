@@ -3,6 +3,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
 import { attempt } from "../../base/errors/attempt.ts";
+import { type PemBlock, pemBlocksIn } from "../../base/tls/pem.ts";
 import type { Logger } from "../../io/log.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { type PemReading, STRICT } from "./pem_reading.ts";
@@ -111,19 +112,21 @@ function checkUsable(options: SecureContextOptions, path: string): void {
 
 /** Refuses a half-written file. The runtime would use it without its last certificate. */
 function checkComplete(text: string, path: string): void {
-  if (text.lastIndexOf("-----BEGIN CERTIFICATE-----") > text.lastIndexOf("-----END CERTIFICATE-----")) {
+  if (certificateBlocksIn(text).some((block) => block.text === undefined)) {
     throw new PemError(`${path} ends within a certificate`);
   }
 }
 
-/** Every certificate of a PEM text, in DER. */
+/** Every complete certificate of a PEM text, in DER. */
 export function certificatesIn(text: string): Uint8Array[] {
-  const blocks = text.split("-----END CERTIFICATE-----").slice(0, -1);
-  return blocks.flatMap((block) => /-----BEGIN CERTIFICATE-----(.*)/s.exec(block)?.[1] ?? []).map((body) => {
-    const der = attempt(() => Uint8Array.fromBase64(body.replace(/\s/g, "")));
-    if (der === undefined) throw new PemError("a PEM certificate is not valid base64");
+  return certificateBlocksIn(text).filter((block) => block.text !== undefined).map(({ der, hasHeaders }) => {
+    if (der === undefined || hasHeaders) throw new PemError("a PEM certificate is not valid base64");
     return der;
   });
+}
+
+function certificateBlocksIn(text: string): PemBlock[] {
+  return pemBlocksIn(text).filter(({ label }) => label === "CERTIFICATE");
 }
 
 /** The common name of every certificate of a PEM text. */

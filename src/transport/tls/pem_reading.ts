@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { attempt } from "../../base/errors/attempt.ts";
+import { type PemBlock, pemBlocksIn } from "../../base/tls/pem.ts";
 import { readCertificate } from "./certificate.ts";
 
 /** Each function returns the PEM text that is used in place of a file's text. */
@@ -25,21 +26,11 @@ export const LENIENT: PemReading = {
   bundle: (text) => blocksIn(text).map(certificateText).join(""),
 };
 
-interface Block {
-  readonly label: string;
-  readonly der: Uint8Array;
-}
+type Block = PemBlock & { readonly der: Uint8Array };
 
 /** Returns the blocks that are complete and have valid base64. */
 function blocksIn(text: string): Block[] {
-  return text.split("-----BEGIN ").slice(1).flatMap((block) => {
-    const [label] = block.split("-----", 1);
-    const end = block.indexOf(`-----END ${label}-----`);
-    if (end < 0) return [];
-    const lines = block.slice(`${label}-----`.length, end).split("\n").filter((line) => !line.includes(":"));
-    const der = attempt(() => Uint8Array.fromBase64(lines.join("").replace(/\s/g, "")));
-    return der === undefined ? [] : [{ label, der }];
-  });
+  return pemBlocksIn(text).filter((block): block is Block => block.der !== undefined);
 }
 
 /** Returns "" unless the block is exactly one certificate. OpenSSL appends data that may forbid trusting it. */

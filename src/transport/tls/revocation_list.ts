@@ -1,27 +1,40 @@
-import { DerReader, readSerialNumber, Tag } from "../../base/tls/der.ts";
+import { DerError, DerReader, readSerialNumber, Tag } from "../../base/tls/der.ts";
+import { pemBlocksIn } from "../../base/tls/pem.ts";
 
 /**
- * Returns the serial numbers in a CRL (DER or PEM), as `readSerialNumber` formats them. As in etcd, the signature,
- * dates and issuer are not checked, since the operator supplies the file. Throws a DerError.
+ * Returns the serial numbers in all CRLs of a file (DER or PEM), as `readSerialNumber` formats them. As in etcd, the
+ * signature, dates and issuer are not checked, since the operator supplies the file. Throws a DerError.
  */
 export function readRevocationList(file: Uint8Array): ReadonlySet<string> {
-  const body = new DerReader(derOf(file)).enter(Tag.SEQUENCE).enter(Tag.SEQUENCE);
+  const revoked = new Set<string>();
+  for (const der of file[0] === Tag.SEQUENCE ? [file] : pemListsIn(file)) {
+    const lists = new DerReader(der);
+    do addSerialNumbers(lists.enter(Tag.SEQUENCE), revoked); while (lists.nextTag === Tag.SEQUENCE);
+  }
+  return revoked;
+}
+
+function addSerialNumbers(list: DerReader, revoked: Set<string>): void {
+  const body = list.enter(Tag.SEQUENCE);
   body.takeIf(Tag.INTEGER); // version
   body.take(Tag.SEQUENCE); // signature algorithm
   body.take(Tag.SEQUENCE); // issuer
   body.next(); // thisUpdate
   if (body.nextTag === Tag.UTC_TIME || body.nextTag === Tag.GENERALIZED_TIME) body.next(); // nextUpdate
-  const revoked = new Set<string>();
-  if (body.nextTag !== Tag.SEQUENCE) return revoked;
+  if (body.nextTag !== Tag.SEQUENCE) return;
   const entries = body.enter(Tag.SEQUENCE);
   while (!entries.isAtEnd) revoked.add(readSerialNumber(entries.enter(Tag.SEQUENCE).take(Tag.INTEGER)));
-  return revoked;
 }
 
-/** Returns the DER bytes of a CRL file in DER or PEM. etcd accepts only DER, but CAs publish PEM too. */
-function derOf(file: Uint8Array): Uint8Array {
-  if (file[0] === Tag.SEQUENCE) return file;
-  const text = new TextDecoder("latin1").decode(file);
-  const body = /-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/.exec(text)?.[1];
-  return body === undefined ? file : Uint8Array.fromBase64(body.replace(/\s/g, ""));
+/**
+ * Returns each CRL of a PEM file in DER. etcd accepts only DER, but CAs publish PEM too. A damaged block is refused
+ * whatever its label says, since it may be a CRL whose certificates would be accepted again.
+ */
+function pemListsIn(file: Uint8Array): Uint8Array[] {
+  const lists = pemBlocksIn(new TextDecoder().decode(file)).flatMap(({ label, der }, index) => {
+    if (der === undefined) throw new DerError(`PEM block ${index + 1} is incomplete or damaged`);
+    return label === "X509 CRL" ? [der] : [];
+  });
+  if (lists.length === 0) throw new DerError("the file has no CRL in DER or PEM");
+  return lists;
 }

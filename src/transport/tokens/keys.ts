@@ -1,4 +1,5 @@
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
+import { pemBlocksIn } from "../../base/tls/pem.ts";
 
 /** A key that verifies the signatures of tokens. */
 export interface VerificationKey {
@@ -94,7 +95,10 @@ export function methodsOf(key: KeyObject): string[] {
 }
 
 function readPublicKeys(file: Uint8Array): KeyObject[] {
-  const blocks = new TextDecoder().decode(file).match(/-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g) ?? [""];
+  const blocks = pemBlocksIn(new TextDecoder().decode(file)).flatMap(({ text, hasHeaders }) =>
+    hasHeaders ? [] : text ?? []
+  );
+  if (blocks.length === 0) throw new JwtKeyError("pub-key holds no key in PEM form");
   return blocks.map((block) => parse("pub-key", () => createPublicKey(block)));
 }
 

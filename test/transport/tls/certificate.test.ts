@@ -81,13 +81,28 @@ describe("a certificate is for a host", () => {
 });
 
 describe("a revocation list", () => {
+  const pemOf = (der: Uint8Array) => `-----BEGIN X509 CRL-----\n${der.toBase64()}\n-----END X509 CRL-----\n`;
+
   test("names the serial numbers of what was revoked, in DER and in PEM", async () => {
     const [a, b] = [await authority.issue("a"), await authority.issue("b")];
     const der = await authority.revoke(a, b);
-    const pem = `-----BEGIN X509 CRL-----\n${Buffer.from(der).toString("base64")}\n-----END X509 CRL-----\n`;
     const expected = new Set([a.serialNumber, b.serialNumber]);
     expect(readRevocationList(der)).toEqual(expected);
-    expect(readRevocationList(new TextEncoder().encode(pem))).toEqual(expected);
+    expect(readRevocationList(Buffer.from(pemOf(der)))).toEqual(expected);
+  });
+
+  test("counts wherever it stands in a file of several, and a damaged one fails the whole file", async () => {
+    const [a, b] = [await authority.issue("a"), await authority.issue("b")];
+    const lists = [await authority.revoke(), await authority.revoke(a), await authority.revoke(b)];
+    const pem = a.certificate + lists.map(pemOf).join("a comment\n");
+    const der = Buffer.concat(lists);
+    const expected = new Set([a.serialNumber, b.serialNumber]);
+    for (const file of [Buffer.from(pem), der]) expect(readRevocationList(file)).toEqual(expected);
+    for (const damaged of [pem.slice(0, -40), `${pem}-----BEGIN X5`, pem.replace(/\n(?=-----END X509)/, "?\n")]) {
+      expect(() => readRevocationList(Buffer.from(damaged))).toThrow("is incomplete or damaged");
+    }
+    expect(() => readRevocationList(der.subarray(0, -1))).toThrow("goes beyond the end");
+    expect(() => readRevocationList(Buffer.from(a.certificate))).toThrow("has no CRL");
   });
 
   test("may be empty", async () => {
