@@ -40,7 +40,10 @@ export class Shared implements PingOptions {
   readonly probes: ProbeTimer;
   readonly scheduler: Scheduler;
 
-  /** Options that are not set default to grpc-go's values, or to the constants above. */
+  /**
+   * Options that are not set default to the constants above, and the keepalive times to grpc-go's. Unlike in grpc-go,
+   * pings have no minimum interval by default.
+   */
   constructor(options: Http2ServerOptions) {
     this.application = options.application;
     this.clock = options.clock;
