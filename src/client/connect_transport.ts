@@ -189,7 +189,7 @@ export class ConnectTransport implements Transport {
     const response = tunneled ?? await this.#fetch(this.endpoint + path, { ...request, ...once });
     this.#hasResponded = true;
     if (!headers.every(isNotKey)) this.#prefix?.note(response);
-    if (!response.ok) throw this.#refusalOf(await response.text(), response.status, path, isRepeatable);
+    if (!response.ok) throw this.#refusalOf(await response.text(), response.status, isRepeatable);
     this.#hasServed = true;
     return response;
   }
@@ -199,12 +199,11 @@ export class ConnectTransport implements Transport {
    * a write to an endpoint that serves at other times, a proxy may have forwarded the first request before it lost its
    * route. The outcome is then unknown, as after a 503.
    */
-  #refusalOf(body: string, httpStatus: number, path: string, isRepeatable: boolean): EtcdError {
+  #refusalOf(body: string, httpStatus: number, isRepeatable: boolean): EtcdError {
     const refusal = connectErrorOf(body);
     this.#hasServed ||= refusal !== undefined;
-    const error = refusal ?? foreignErrorOf(body, httpStatus, this.endpoint, path);
+    const error = refusal ?? foreignErrorOf(body, httpStatus, this.endpoint);
     if (!isWrongProtocol(error) || !this.#hasServed || this.tellsUnsent || isRepeatable) return error;
-    if (mayBeMissing(path)) return new EtcdError(error.status, error.message, { applied: "maybe" });
     const cause = new Error(`a proxy responds with HTTP status ${httpStatus}`);
     return new EtcdError("UNAVAILABLE", failureText(cause, this.endpoint, true));
   }
@@ -349,18 +348,12 @@ function connectErrorOf(body: string): EtcdError | undefined {
   return undefined;
 }
 
-/** Whether an older release may lack the RPC. It then responds exactly as etcd does. */
-function mayBeMissing(path: string): boolean {
-  return path.startsWith("/keelson.");
-}
-
 /** Converts an error response that is not in the Connect protocol. */
-function foreignErrorOf(body: string, httpStatus: number, endpoint: string, path = ""): EtcdError {
+function foreignErrorOf(body: string, httpStatus: number, endpoint: string): EtcdError {
   const advice = /HTTP request to an HTTPS|sent to HTTPS port/.test(body)
     ? "use https://"
     : "for etcd, use keelson/grpc";
-  const problem = httpStatus === 404 && mayBeMissing(path) ? `is too old for ${path}, or is` : "is";
-  const text = `${endpoint}: the endpoint ${problem} not Keelson (HTTP status ${httpStatus}); ${advice}`;
+  const text = `${endpoint}: the endpoint is not Keelson (HTTP status ${httpStatus}); ${advice}`;
   return proxyError(httpStatus, (cause) => failureText(cause, endpoint, true)) ??
     new EtcdError("UNIMPLEMENTED", text, { isUnsent: httpStatus === 404, applied: appliedAfter(httpStatus) });
 }

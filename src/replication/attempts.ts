@@ -88,8 +88,8 @@ export class Attempts<Proposal extends StagedProposal> {
 
   #isAwaited(proposal: Proposal): boolean {
     const { term, isFenced } = this.#selectedIn;
-    // If the leader no longer supports fencing, it has restarted as etcd or an earlier release. The attempt's term may
-    // be over then, even if this member has not seen a later term yet.
+    // If the leader no longer supports fencing, it has restarted as etcd. The attempt's term may be over then,
+    // even if this member has not seen a later term yet.
     const mayBeLost = proposal.stage === "fenced" && (proposal.term < term || !isFenced);
     const isOnItsWay = isWithRaft(proposal) && proposal.term === term &&
       proposal.attempt > Math.max(this.#interrupted, this.#applied);

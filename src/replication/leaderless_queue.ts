@@ -14,8 +14,8 @@ export const FORWARDED_HELD_MS_MAX = 5000;
  * as with etcd.
  *
  * Each is released at most once. A proposal with a `fence` is then appended only if this member still leads in the
- * fence's term, and its epoch is not outdated. A proposal without one comes from etcd or an earlier release, which do
- * not propose it again, so it goes to the next leader.
+ * fence's term, and its epoch is not outdated. A proposal without one comes from etcd, which does not propose it again,
+ * so it goes to the next leader.
  */
 export class LeaderlessQueue {
   #held: { readonly data: Uint8Array; readonly fence: Fence | undefined; readonly sinceMs: number }[] = [];

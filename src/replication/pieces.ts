@@ -8,8 +8,8 @@ export interface Piece {
 
 /**
  * Divides a write before each membership change, and commits the earlier changes at the end of each piece. The WAL then
- * never has two changes beyond its commit index, however a write is torn. etcd and Keelson 0.10.0 rely on that when
- * they start on this directory: they would otherwise campaign in a configuration that is two changes old.
+ * never has two changes beyond its commit index, however a write is torn. etcd relies on that when
+ * it starts on this directory: it would otherwise campaign in a configuration that is two changes old.
  *
  * The entries up to `foundingIndex` stay together, since a commit index among them would select only some founders.
  */

@@ -128,13 +128,3 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     alice.close();
   });
 }
-
-test("a logout at a release without that RPC says what is missing", async () => {
-  const fetch = () => Promise.resolve(new Response("404 page not found\n", { status: 404 }));
-  const old = connect("http://old:2379", { token: "a.1", fetch });
-  await expect(old.get("a")).rejects.toThrow("the endpoint is not Keelson");
-  await expect(old.logout()).rejects.toMatchObject({
-    status: "UNIMPLEMENTED",
-    message: expect.stringContaining("is too old for /keelson.v1.Auth/Logout, or is not Keelson"),
-  });
-});

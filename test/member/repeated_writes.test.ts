@@ -366,7 +366,7 @@ describe("after a failover", () => {
     expect(follower.running.statistics.repeatedProposalCount).toBe(0);
   });
 
-  test("a write that was given to etcd or an earlier release has no fence, and is not repeated", async () => {
+  test("a write that was given to etcd has no fence, and is not repeated", async () => {
     cluster.network.withoutFences.add(leader.running.id);
     const release = intercept(({ type }) => type === PROPOSAL);
     const call = write("a");

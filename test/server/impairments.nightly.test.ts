@@ -126,7 +126,7 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
       // A real alarm is found by the list of alarms instead.
       isEndpointHealthy: isReady || code === "ALARM_CORRUPT",
     });
-    // The startup probes of deploy/kubeadm-etcd.yaml, now and in 0.9.0, must pass during a repair and on a slow disk.
+    // The startup probes of deploy/kubeadm-etcd.yaml must pass during a repair and on a slow disk.
     if (code === "QUARANTINED" || code === "DISK_LAGGING") {
       for (const path of ["/livez", "/readyz/startup"]) expect((await get(path)).status).toBe(200);
     }

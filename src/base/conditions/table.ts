@@ -296,7 +296,6 @@ export const MEMBER_ROWS = {
     "finds grants that its --auth-users-file does not declare[: {grants}][, and {moreCount} more in its log]",
     "add them to the file, or revoke them[ with {commands}]; its log has the command for each",
   ],
-  // This names no user or key, because a member of an earlier release would show those to every client.
   GRANTS_MISSING: [
     "warning",
     "finds that grants of its --auth-users-file were taken away, and does not repeat them",

@@ -11,7 +11,7 @@
  *     # End of export
  *
  * YAML that was cut short usually still parses, so the first comment announces the last. A file without the first is
- * taken as it is. JSON that was cut short does not parse. It names no cluster: it has no comments, and release 0.10.0
+ * taken as it is. JSON that was cut short does not parse. It names no cluster: it has no comments, and release 0.11.0
  * refuses further fields.
  *
  * Keys are written as `keyText` does, and a lease in hexadecimal. A value is the text that stands in the file: 1.10 and

@@ -6,7 +6,7 @@
 import { IDEMPOTENCY_PREFIX, PREFIX_AGE_MS_MAX } from "../../base/text/idempotency.ts";
 
 export class KeyPrefix {
-  /** Empty if the server issues none, as an older release, or a proxy in front of etcd. */
+  /** Empty if the server issues none, as a proxy in front of etcd does. */
   #value = "";
   /** The wall clock is used, because `performance.now()` may stand still while a device sleeps. */
   #receivedMs = -Infinity;

@@ -29,7 +29,7 @@ export function loadScope({ member_count: count, unheard_members: unheard, is_es
   const names = unheard.map((name) => keyText(new TextEncoder().encode(name))).join(", ");
   const scope = unheard.length === 0
     ? members
-    : `${count - unheard.length} of ${members}; no figures from ${names} (down, etcd or an older Keelson)`;
+    : `${count - unheard.length} of ${members}; no figures from ${names} (down, or etcd)`;
   return `Load of ${scope}.${is_estimate ? " The figures are estimates from a sample." : ""}`;
 }
 

@@ -5,7 +5,7 @@ import type { Watcher } from "./watcher.ts";
 
 /** Maps the watch IDs of one stream to their watchers. */
 export class WatchRoutes {
-  /** The marks of the stream's cluster (base/history/marks.ts). etcd and older releases send none. */
+  /** The marks of the stream's cluster (base/history/marks.ts). etcd sends none. */
   marks = "";
   readonly #watchers = new Map<bigint, Watcher>();
   readonly #ids = new Map<Watcher, bigint>();

@@ -7,13 +7,8 @@ import type { Incarnation } from "./incarnation.ts";
 export interface IncarnationRecord {
   readonly history: Incarnation;
   /**
-   * This is always empty, and never read. It must be written, because 0.10.0 rejects a report without it, and takes a
-   * file without it for empty, which would drop a hold.
-   */
-  readonly starts: readonly string[];
-  /**
    * Why this data is held (kept out of Raft and of service), as text; undefined if it is not. The text stands in for a
-   * `hold` that is missing in an old file, or has an unknown code. 0.10.0 ignores a `hold` without it.
+   * `hold` that is missing in an old file, or has an unknown code. 0.11.0 ignores a `hold` without it.
    */
   readonly supersededBy?: string | undefined;
   readonly hold?: Hold | undefined;

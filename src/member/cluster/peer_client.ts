@@ -23,7 +23,7 @@ import type { PeerRequest, PeerResponse, Transport } from "../../cluster/peer/mo
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { LeaseTime } from "../common/mod.ts";
 import { hashKvBody, readHashKv } from "./peer_hash.ts";
-import { type BatchKind, DAY_QUERY, type Endpoint, ENDPOINTS, PRIVATE_QUERY, PROMOTION_TEXTS } from "./peer_texts.ts";
+import { type BatchKind, DAY_QUERY, type Endpoint, ENDPOINTS, PROMOTION_TEXTS } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
 import {
   asOriginReport,
@@ -173,7 +173,7 @@ export class PeerClient {
 
   /** Asks a member for its state. etcd does not support the request. */
   async state(to: bigint): Promise<MessageShape<typeof MemberStateSchema> | undefined> {
-    const response = await this.#ask(to, withSuffix(ENDPOINTS.state, PRIVATE_QUERY), PEER_STATE_MS_MAX);
+    const response = await this.#ask(to, ENDPOINTS.state, PEER_STATE_MS_MAX);
     const state = read(MemberStateSchema, response);
     return state?.memberId === to ? state : undefined;
   }

@@ -55,8 +55,6 @@ export const ENDPOINTS = {
 export type BatchKind = "renewal" | "query";
 
 export const DAY_QUERY = "?day";
-/** A peer that runs 0.10.0 leaves the private facts of conditions out of its state, unless it is asked with this. */
-export const PRIVATE_QUERY = "?private";
 
 export const PROMOTION_TEXTS = {
   member_not_found: "membership: ID not found",

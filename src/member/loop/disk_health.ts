@@ -38,8 +38,8 @@ class Lag {
  * - DISK_STALLED: one WAL write does not finish. If no member commits without this one, the storage of all may be just
  *   as slow, so the stall is only reported until `diskPatienceTicks` have passed.
  * - DISK_TOO_SLOW: it cannot apply committed entries. A stall alone does not cause that, since entries are applied from
- *   memory. That ends when the backlog reaches its limit, when an entry needs the disk, or when the leader is etcd or
- *   an earlier release, which stops sending. Until `diskPatienceTicks` have passed, its calls wait.
+ *   memory. That ends when the backlog reaches its limit, when an entry needs the disk, or when the leader is etcd,
+ *   which stops sending. Until `diskPatienceTicks` have passed, its calls wait.
  *
  * Time is counted in ticks, so that a pause of the whole process is not mistaken for a slow disk.
  */

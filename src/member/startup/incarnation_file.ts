@@ -39,10 +39,10 @@ export class IncarnationFile extends RecordFile<IncarnationRecord> {
     const bare: Incarnation = { clusterId: clusterId ?? "", marks: {}, ancestors: [] };
     const { history, supersededBy, hold } = await readJsonFile(disk, `${directory}/${NAME}`) ?? {};
     if (!isIncarnation(history) || (clusterId && !isSameIncarnation(history, bare))) {
-      return new IncarnationFile(disk, directory, { history: bare, starts: [] });
+      return new IncarnationFile(disk, directory, { history: bare });
     }
     const held = typeof supersededBy === "string" && { supersededBy, hold: isHold(hold) ? hold : undefined };
-    return new IncarnationFile(disk, directory, { history, starts: [], ...held });
+    return new IncarnationFile(disk, directory, { history, ...held });
   }
 
   /** Writes the operator's resolution, replacing one that the member has not acted on yet. */

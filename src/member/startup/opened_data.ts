@@ -31,7 +31,6 @@ export async function openData({ disk, entropy, clock }: MemberOptions, parts: O
   if (!parts.hadWal) {
     await file.update(({ history }) => ({
       history: { ...history, marks: {}, ancestors: [] },
-      starts: [],
       supersededBy: undefined,
       hold: undefined,
     }));

@@ -13,8 +13,7 @@
  *    such entries by loading a database, it accepts only rows that were confirmed valid after the last of them. So an
  *    old row from a file, or from a peer that was cut off, cannot revive a token.
  * 2. Only a use extends a token's life. Sending, saving or loading a row does not, and neither does applying its login
- *    late. The time of a login that etcd or an earlier release has proposed is unknown, so its token follows etcd's
- *    rules.
+ *    late. The time of a login that etcd has proposed is unknown, so its token follows etcd's rules.
  * 3. Rows and entries have only a digest of a token. The exception is a login's entry while a peer runs etcd.
  * 4. A member reports an unknown token as invalid only when it has heard from its peers, or tried to. It never asks
  *    them about one token, so their work does not grow with the number of invalid ones.

@@ -36,7 +36,7 @@ export type SharedRow = readonly [key: string, username: string, remainingMs: nu
 export interface Rows {
   readonly rows: readonly SharedRow[];
   readonly ttlMs: number;
-  /** No logout up to this index has ended any of these tokens. Missing for releases that know no logouts. */
+  /** No logout up to this index has ended any of these tokens. It is missing in the files of release 0.6.0. */
   readonly logoutIndex?: number;
 }
 
@@ -188,7 +188,7 @@ export class TokenTable implements TokenListener {
     const knowsLaterLogouts =
       logoutIndex >= Math.max(this.#forgottenLogoutIndex, this.#keyspace.auth.skippedLogoutIndex);
     for (const [key, username, remainingMs, authRevision] of rows) {
-      // Skip a hashed login that comes from an older release, which would have ignored a logout of its token.
+      // Skip a hashed login in a file of release 0.6.0, which would have ignored a logout of its token.
       if (stated === undefined && isHashedKey(key)) continue;
       const row = this.#byKey.get(key);
       const expiresMs = baseMs + Math.min(remainingMs, ttlMs);

@@ -58,7 +58,6 @@ const ReportSchema = v.object({
   })),
   data: v.optional(v.object({
     history: v.custom<Incarnation>(isIncarnation),
-    starts: v.optional(v.array(v.string()), []),
     supersededBy: v.optional(v.string()),
     hold: v.optional(v.custom<Hold>(isHold)),
     memberId: Id,

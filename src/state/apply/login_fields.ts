@@ -1,6 +1,5 @@
 /**
- * Our fields of etcd's InternalAuthenticateRequest (frozen). etcd and earlier releases skip those that they do not
- * know:
+ * Our fields of etcd's InternalAuthenticateRequest (frozen). etcd skips them, and an old WAL may lack some:
  *
  *     double wall_ms = 1000;
  *     double ttl_ms = 1001;

@@ -21,7 +21,6 @@ function dataOf({ clusterId, memberId, appliedIndex, members }: ClusterReport): 
   const last = { term: 2, index: appliedIndex };
   return {
     history: { clusterId, marks: {}, ancestors: [] },
-    starts: [],
     memberId,
     term: last.term,
     log: { ranges: [{ term: last.term, first: 1, last: last.index }], commit: appliedIndex },

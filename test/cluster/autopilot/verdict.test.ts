@@ -63,7 +63,7 @@ function listed(ids: string): ListedMember[] {
 
 /** A member of the cluster of a, b and c that has opened its data, but has not started Raft yet. */
 function idle(name: string, ...data: Partial<DataReport>[]): Report {
-  const standing = { history: OLD, memberId: name, members: listed("abc"), starts: [], isChanging: false, ...BASE };
+  const standing = { history: OLD, memberId: name, members: listed("abc"), isChanging: false, ...BASE };
   return {
     ...{ disk: name, instance: name, name, peerUrl: `http://${name}`, size: 3, priority: 1, stage: "starting" },
     ...{ wasMember: false, backup: "none", restoresIfEmpty: false },

@@ -32,11 +32,6 @@ test("a JWT from another incarnation or another auth revision cannot write", asy
   expect(await putWith({})).toContain("revision of auth store is old");
 });
 
-test("a JWT is valid with the digest of a password that 0.10.0 adds to its binding", async () => {
-  const claims = JSON.parse(await start(1, { signedTokens }));
-  expect(await put(JSON.stringify({ ...claims, binding: { ...claims.binding, password: "another" } }))).toBe(VALID);
-});
-
 test("a new JWT waits at a member that lags, and is then served", async () => {
   const first = await start(3, { signedTokens });
   cluster.network.filter = ({ type, to }) => type !== MessageType.APPEND || to !== follower.running.id;

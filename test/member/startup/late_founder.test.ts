@@ -68,7 +68,7 @@ test("a founder that crashes during its first catch-up knows all founders or non
   const commits = new Set<number>();
   for (const disk of disks) {
     const { hardState } = await openWal(cluster, disk.copy({ seed: 1 }, 1));
-    // etcd and 0.10.0 would start in the configuration of this commit index.
+    // etcd would start in the configuration of this commit index.
     expect([1, 2]).not.toContain(hardState.commit);
     if (hardState.term > 1 && !commits.has(hardState.commit)) {
       commits.add(hardState.commit);

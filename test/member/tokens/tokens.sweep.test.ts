@@ -210,7 +210,7 @@ test("a member that joins a forced cluster revives no token, and passwords still
   await expectEverywhere(await logIn(), VALID);
 });
 
-test("a member that joins after an upgrade revives no token of the earlier release", async () => {
+test("a member that joins after a migration revives no token that etcd has issued", async () => {
   await start(1);
   const schema = InternalAuthenticateRequestSchema;
   const login = toBinary(schema, create(schema, { name: "ann", simpleToken: "old" }));

@@ -115,7 +115,6 @@ test("a member in quarantine is not ready, and alive: whoever started it again w
   expect((await get("/readyz"))[0]).toBe(503);
   expect((await get("/health"))[0]).toBe(503);
   expect((await get("/livez"))[0]).toBe(200);
-  // The kubeadm manifest of 0.9.0 has this startup probe.
   expect((await get("/readyz?exclude=quarantine"))[0]).toBe(200);
   // The probe of kubeadm up to 1.30.
   expect((await get("/health?exclude=NOSPACE&serializable=true"))[0]).toBe(200);
