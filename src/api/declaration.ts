@@ -48,7 +48,7 @@ export interface Declaration<Request, Response> {
    */
   readonly servesGuests?: true;
   /**
-   * A caller on the member's machine may use the method while authentication is disabled, even if the member then serves
+   * A caller with a setup token may use the method while authentication is disabled, even if the member then serves
    * only guests. The operator needs it to enable authentication.
    */
   readonly servesSetup?: true;

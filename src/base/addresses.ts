@@ -16,17 +16,6 @@ export function isLoopbackEndpoint(endpoint: string): boolean {
   return isLoopbackHost(/^(?:[a-z]+:\/\/)?(\[[^\]]*\]|[^:/]*)/.exec(endpoint)![1]);
 }
 
-/**
- * The address from which the TCP gateway connects over loopback for a client on another machine (frozen). It cannot
- * mark such a connection in any other way, because it forwards TLS unchanged.
- */
-export const RELAYED_HOST = "127.0.23.79";
-
-/** Whether a `ByteStream.remoteAddress` is that of a program on this machine which acts for itself. */
-export function isLocalPeer(remoteAddress: string): boolean {
-  return remoteAddress === "@" || (isLoopbackEndpoint(remoteAddress) && !remoteAddress.startsWith(`${RELAYED_HOST}:`));
-}
-
 /** Returns the host in lower case, and an IPv6 address in its shortest form within brackets. */
 function canonical(host: string): string {
   if (!host.includes(":")) return host.toLowerCase();

@@ -15,7 +15,7 @@ import { parseRetention } from "./retention.ts";
 import { type MemberUrl, parseUrls } from "../cluster/membership/mod.ts";
 import { readPortSecurity } from "./port_security.ts";
 import { isAdoptingSecret, urlsOf } from "./secret_settings.ts";
-import { chosenNetworkUrl, lostProtections } from "./protections.ts";
+import { chosenNetworkUrl } from "./protections.ts";
 import { readProvider } from "./provider.ts";
 
 type Derived = Readonly<ReturnType<typeof derive>>;
@@ -119,7 +119,6 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
     enablePprof: flags.enablePprof || settings.string("log-level") === "debug",
     tracing: readTracing(flags),
     doubts: settings.verdicts.doubts(),
-    lostProtections: lostProtections(settings),
   };
 }
 

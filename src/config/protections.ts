@@ -4,17 +4,11 @@ import { isLoopbackHost } from "../base/addresses.ts";
 import { LOSABLE_FLAGS, PROTECTION_FLAGS, type Settings } from "./flags/mod.ts";
 import { urlsOf } from "./secret_settings.ts";
 
-/** Returns the error text if a protection was named, but is empty or overridden. */
+/** Returns the error text if a protection was named, but is empty, overridden, misspelled, misplaced or ineffective. */
 export function protectionProblem(settings: Settings): string | undefined {
-  return neededOf(PROTECTION_FLAGS, settings).map((name) => settings.verdicts.dropped(name)).find(Boolean);
-}
-
-/** Returns the protections that were named, but are misspelled, misplaced or ineffective, each with its error text. */
-export function lostProtections(settings: Settings): { readonly flag: string; readonly problem: string }[] {
-  return neededOf(LOSABLE_FLAGS, settings).flatMap((flag) => {
-    const problem = settings.verdicts.lost(flag);
-    return problem === undefined ? [] : { flag, problem };
-  });
+  const dropped = neededOf(PROTECTION_FLAGS, settings).map((name) => settings.verdicts.dropped(name));
+  const lost = neededOf(LOSABLE_FLAGS, settings).map((name) => settings.verdicts.lost(name));
+  return [...dropped, ...lost].find(Boolean);
 }
 
 /** A template may leave the key empty together with the backup's URL. */

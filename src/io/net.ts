@@ -202,19 +202,13 @@ export class TlsError extends Error {
   }
 }
 
-/**
- * Returns the local address from which to dial an IP address, or undefined to let the system choose. If it throws, that
- * IP address is not dialed.
- */
-export type SourceChoice = (address: string) => string | undefined;
-
 /** Where a server listens. `host` is a name or an address; port 0 lets the system choose. */
 export type ListenAddress =
   /**
-   * With `isShared`, other processes that also set it may listen on the same port. `from` chooses the local address of an
+   * With `isShared`, other processes that also set it may listen on the same port. `from` is the local address of an
    * outgoing connection; by default the system chooses it.
    */
-  | { readonly host: string; readonly port: number; readonly isShared?: boolean; readonly from?: SourceChoice }
+  | { readonly host: string; readonly port: number; readonly isShared?: boolean; readonly from?: string }
   | { readonly path: string };
 
 /**

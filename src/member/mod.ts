@@ -42,14 +42,12 @@ export {
   type Protection,
   READ_ONLY_TXN,
   type Settle,
-  type StoredAccess,
 } from "./common/mod.ts";
 export {
   askForVersion,
   type AskingParts,
   beginNewCluster,
   encodeAddMember,
-  type Exposure,
   FailoverFile,
   IncarnationFile,
   joinExistingCluster,
@@ -57,8 +55,6 @@ export {
   type JoiningParts,
   PeerUrlComparison,
   type PeerUrlParts,
-  readExposure,
-  writeExposure,
 } from "./startup/mod.ts";
 export {
   type DowngradeError,

@@ -6,7 +6,7 @@ import { reading } from "../base/errors/reading.ts";
 import { formatDuration } from "../base/text/duration.ts";
 import { fileText } from "../base/text/file_text.ts";
 import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
-import { endOnFault, openJournal, systemDisk } from "../io/system/mod.ts";
+import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
   checkBackupFiles,
   ConfigError,
@@ -30,9 +30,9 @@ import {
 import { flagAdvice, NOT_UTF8 } from "../terminal/command_line/mod.ts";
 import { faultText, isTerminal, print, stackOf } from "../terminal/mod.ts";
 import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.ts";
+import { missingCredentialProblem, openAddressProblem } from "./authentication/mod.ts";
 import { awaitPlacement, findPlace } from "./autopilot/mod.ts";
-import { defaultToDataVolume, markImageDefaults, withoutOverriddenDefaults } from "./container.ts";
-import { refuseLostProtections } from "./exposure.ts";
+import { defaultToDataVolume, markImageDefaults, orImageDefaults, withoutOverriddenDefaults } from "./container.ts";
 import { serve } from "./serve.ts";
 import { versionText } from "./version.ts";
 
@@ -47,10 +47,9 @@ export async function run(
   prepareMemoryLock?: () => void,
 ): Promise<number> {
   const forgetFaults = endOnFault((fault) => print(2, `${faultText(fault)}\n`));
-  const args = withoutOverriddenDefaults(argv.slice(1), environment);
-
-  const isConfigCommand = args[0] === "config";
-  if (isConfigCommand) args.shift();
+  const isConfigCommand = argv[1] === "config";
+  const given = isConfigCommand ? orImageDefaults(argv.slice(2), environment) : argv.slice(1);
+  const args = withoutOverriddenDefaults(given, environment);
   const settings = new Settings();
   const parsed = parseArguments(args[0] === "help" ? ["--help"] : args, settings);
   if (parsed.kind === "help") {
@@ -63,7 +62,7 @@ export async function run(
     return 2;
   }
 
-  markImageDefaults(argv.slice(1), settings, environment);
+  markImageDefaults(given, settings, environment);
   let live: LiveConfig | undefined = undefined;
   // A start can last indefinitely, on a spare or without a quorum, so SIGHUP is handled from here on. On a terminal it
   // keeps its default action, so that closing the terminal ends the member.
@@ -86,7 +85,6 @@ export async function run(
       await awaitPlacement(read, warn);
     }
     start = await configure(read, environment);
-    await refuseLostProtections(systemDisk, start.config);
     if (start.config.backup !== undefined) await checkBackupFiles(start.config.backup, start.config.backupKeyFile);
     if (isConfigCommand) {
       const log = openEarlyLog("warn", start.settings);
@@ -94,6 +92,7 @@ export async function run(
       // When the member runs, its archiver logs this.
       const short = retentionCondition(start.config.backupRetentionMs);
       if (short !== undefined) log.warn(`the member ${short.text}`, { remedy: short.remedy });
+      warnOfRefusals(start, environment, log);
       print(1, configText(start.settings));
       return 0;
     }
@@ -201,6 +200,18 @@ function reportRefusal(error: Error, settings: Settings): void {
     log.fatal(error.message, { "environment-variable": error.variable });
   } else {
     log.warn("failed to verify flags", { error });
+  }
+}
+
+/** Logs the refusals that depend on the cluster's state or on the users file, neither of which `config` reads. */
+function warnOfRefusals({ config }: Configured, environment: Environment, log: ProcessLogger): void {
+  const open = openAddressProblem(config, environment);
+  if (open !== undefined) {
+    log.warn("the member refuses to start unless `auth status` shows that authentication is enabled", { reason: open });
+  }
+  const missing = missingCredentialProblem(config, environment);
+  if (missing !== undefined) {
+    log.warn("the member refuses to found a cluster unless a users file gives root a password", { reason: missing });
   }
 }
 

@@ -21,6 +21,11 @@ export function withoutOverriddenDefaults(args: readonly string[], environment: 
     .map((arg) => environment.KEELSON_SECRET_FILE ? arg.replace("=http:", "=https:") : arg);
 }
 
+/** Returns the arguments that a container would start with. A command, such as `config`, replaces the default ones. */
+export function orImageDefaults(args: readonly string[], environment: Environment): readonly string[] {
+  return args.length > 0 ? args : environment.KEELSON_IMAGE_ARGS?.split(" ") ?? [];
+}
+
 /** Records that the image's default arguments are not the operator's choice. Call it when only the flags are read. */
 export function markImageDefaults(args: readonly string[], settings: Settings, environment: Environment): void {
   if (args.join(" ") !== environment.KEELSON_IMAGE_ARGS) return;

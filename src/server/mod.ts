@@ -5,7 +5,7 @@
  * It knows nothing of requests or data. A failure before the member serves is one line with a remedy, and a non-zero
  * exit code: 2 where Go's flag package would give it, 1 otherwise.
  *
- * Read: command, container, data_directory, exposure, serve (start_fields), server (initial_cluster, join/, autopilot/,
+ * Read: command, container, data_directory, serve (start_fields), server (initial_cluster, join/, autopilot/,
  * moved_member, peer_port, networks, unsafe_disk, security, access, authentication/, descriptors, client_port, front_count, fronts/,
  * backup/, conditions, operations, process_vars, console_page), signals, ready, banner, version. The gRPC proxy
  * and the TCP gateway, which run as processes of their own, are in proxy/.

@@ -14,8 +14,7 @@ export function withSharedPorts(network: Network): Network {
 export function withLocalAddress(network: Network, address: string): Network {
   return {
     listen: (at, acceptor, tls) => network.listen(at, acceptor, tls),
-    connect: (to, timeoutMs, tls) =>
-      network.connect("path" in to ? to : { ...to, from: () => address }, timeoutMs, tls),
+    connect: (to, timeoutMs, tls) => network.connect("path" in to ? to : { ...to, from: address }, timeoutMs, tls),
     resolve: (host) => network.resolve(host),
   };
 }

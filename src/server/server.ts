@@ -37,7 +37,6 @@ import { BackupLookout, type BackupSupervisor, startBackup } from "./backup/mod.
 import { type BackupSettings, chooseValueCacheSize, type Config, type LiveConfig } from "../config/mod.ts";
 import { consoleFiles, consoleSetting } from "./console_page.ts";
 import { ClientPort } from "./client_port.ts";
-import { admitExposure } from "./exposure.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
 import { startClusterCheck, startPromotion } from "./join/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
@@ -203,7 +202,6 @@ export async function startServer(
       log,
       transport: peers.transport,
       onFatal: onFailure,
-      checkOpenData: () => authentication.checkOpenData(),
       checkFounding: () => authentication.checkFounding(),
     });
     fronts.supervisor.onCheck = (is) => member!.impairments.set("FRONT_THREAD_STALLED", is);
@@ -304,8 +302,6 @@ interface MemberStart {
   readonly onWait: (reasons: readonly Condition[]) => void;
   /** Throws if this member must not found a cluster. */
   readonly checkFounding: () => void;
-  /** Throws if data without authentication must not be served on the client URLs. */
-  readonly checkOpenData: () => void;
 }
 
 /** Whether the member consults its backup before it founds a cluster, and has never used its data directory. */
@@ -344,10 +340,6 @@ async function startMember(start: MemberStart): Promise<Member> {
       return origin;
     },
     admit: piloted?.admit,
-    beforeExposure: (data) => {
-      const checkOpenData = () => piloted?.isChecked || start.checkOpenData();
-      return admitExposure({ disk: systemDisk, log, config, checkOpenData }, data);
-    },
     forcesNewCluster: config.forceNewCluster,
     preVote: config.preVote,
     advancesInitialElection: config.initialElectionTickAdvance,

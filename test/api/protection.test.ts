@@ -1,6 +1,5 @@
 /** A member with access settings, while authentication is disabled. */
 import { afterEach, expect, test } from "bun:test";
-import { RELAYED_HOST } from "../../src/base/addresses.ts";
 import { latin1, utf8 } from "../../src/base/bytes.ts";
 import { summaryOf } from "../../src/cluster/membership/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
@@ -9,7 +8,6 @@ import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import { SETUP_TOKEN_TTL_MS } from "../../src/member/tokens/setup_tokens.ts";
 import type { Protection } from "../../src/member/mod.ts";
-import { metadataFromPairs, PROXY_METADATA } from "../../src/transport/rpc/call/mod.ts";
 import { TestMember } from "../harness/member.ts";
 import { disableElsewhere, enableAccess, logIn, withToken } from "../harness/users.ts";
 
@@ -28,7 +26,7 @@ async function start(protection: Partial<Protection> = {}, scheme = "http"): Pro
     member: {
       clientUrls: [`${scheme}://localhost:2379`],
       certificateUser: latin1,
-      protection: { settings, trustsLoopback: true, ...protection },
+      protection: { settings, ...protection },
     },
   });
 }
@@ -56,33 +54,45 @@ test.each([[true, false], [false, true]])(
   },
 );
 
-test.each(["127.0.0.1:4000", "[::1]:4000", "@"])("a caller at %s can enable authentication, once", async (peer) => {
+test.each(["127.0.0.1:4000", "[::1]:4000", "@", "10.0.0.1:4000"])("the address %s proves nothing", async (peer) => {
   await start();
-  await enableAccess(server, { ann: ["rw a"] }, { peer });
-  expect(await server.errorOf(KV.method.put, KEY, await logIn(server, "ann"))).toBe("no error");
-  expect(await server.errorOf(Auth.method.roleAdd, { name: "more" }, { peer })).toBe(NO_USER);
-});
-
-test("no other caller can manage users, also not through a proxy on this machine", async () => {
-  await start();
-  const proxied = [PROXY_METADATA, "x-forwarded-for", "forwarded"]
-    .map((name) => ({ ...LOCAL, metadata: metadataFromPairs([[name, "true"]]) }));
-  for (
-    const shown of [
-      { peer: "10.0.0.1:4000" },
-      { peer: `${RELAYED_HOST}:4000` },
-      { ...ANN, peer: "10.0.0.1:4000" },
-      ...proxied,
-    ]
-  ) {
+  for (const shown of [{ peer }, { ...ANN, peer }]) {
     expect(await server.errorOf(Auth.method.userAdd, { name: "root", password: "mine" }, shown)).toBe(NO_USER);
     expect(await server.errorOf(Auth.method.authEnable, {}, shown)).toBe(NO_USER);
   }
+  expect(server.member.conditions[0].remedy).toContain("restarted with a password in ETCD_ROOT_PASSWORD");
+});
+
+test("the root password of the settings sets up a cluster with keys, but only while root has none", async () => {
+  await start({ rootPassword: "setting" });
+  await server.call(KV.method.put, KEY, ROOT);
+  const name = "root";
+  const errorOfLogin = (password: string) => server.errorOf(Auth.method.authenticate, { name, password });
+  for (const password of ["", "wrong"]) expect(await errorOfLogin(password)).toContain("is not enabled");
+  const first = await logIn(server, name, "setting");
+  expect(await server.errorOf(KV.method.range, KEY, first)).toBe(NO_USER);
+  await server.call(Auth.method.userAdd, { name, password: "own" }, first);
+  expect(await server.errorOf(Auth.method.userList, {}, first)).toBe(NO_USER);
+  expect(await errorOfLogin("setting")).toContain("is not enabled");
+  const second = await logIn(server, name, "own");
+  await server.call(Auth.method.userGrantRole, { user: name, role: "root" }, second);
+  await server.call(Auth.method.authEnable, {}, second);
+  await server.call(KV.method.range, KEY, await logIn(server, name, "own"));
+});
+
+test("the root password of the settings is no login once authentication is enabled", async () => {
+  await start({ rootPassword: "setting" });
+  await server.call(Auth.method.userAdd, { name: "root", options: { noPassword: true } }, ROOT);
+  const root = await logIn(server, "root", "setting");
+  await server.call(Auth.method.userGrantRole, { user: "root", role: "root" }, root);
+  await server.call(Auth.method.authEnable, {}, root);
+  expect(await server.errorOf(Auth.method.userList, {}, root)).toContain("invalid auth token");
+  expect(await server.errorOf(Auth.method.authenticate, { name: "root", password: "setting" })).toContain("failed");
 });
 
 test("root's password lets a caller on the network enable authentication, and nothing else does", async () => {
   await start();
-  for (const name of ["root", "ann"]) await server.call(Auth.method.userAdd, { name, password: "secret" }, LOCAL);
+  for (const name of ["root", "ann"]) await server.call(Auth.method.userAdd, { name, password: "secret" }, ROOT);
   for (const [name, password] of [["root", "wrong"], ["root", ""], ["ann", "secret"]]) {
     expect(await server.errorOf(Auth.method.authenticate, { name, password })).toContain("is not enabled");
   }
@@ -98,7 +108,7 @@ test("root's password lets a caller on the network enable authentication, and no
 test("root's setup token ends with its lifetime or its password, and cannot be extended", async () => {
   await start();
   const name = "root";
-  await server.call(Auth.method.userAdd, { name, password: "secret" }, LOCAL);
+  await server.call(Auth.method.userAdd, { name, password: "secret" }, ROOT);
   const { token } = await server.call(Auth.method.authenticate, { name, password: "secret" });
   await server.clock.advance(SETUP_TOKEN_TTL_MS + 1);
   for (const shown of [token, token.replace("-", "-9")]) {
@@ -107,11 +117,6 @@ test("root's setup token ends with its lifetime or its password, and cannot be e
   const root = await logIn(server, name, "secret");
   await server.call(Auth.method.userChangePassword, { name, password: "new" }, root);
   expect(await server.errorOf(Auth.method.userList, {}, root)).toBe(NO_USER);
-});
-
-test("with a secret, loopback gives nothing", async () => {
-  await start({ trustsLoopback: false });
-  expect(await server.errorOf(Auth.method.roleAdd, { name: "app" }, LOCAL)).toBe(NO_USER);
 });
 
 test.each([

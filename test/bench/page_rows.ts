@@ -88,7 +88,11 @@ async function measure({ kind, command, port, dataDirectory }: Server, load: Loa
     directory,
     clientPort: port,
     peerPort: port + 1,
-    environment: { KEELSON_HTTP_KEYS: "true", KEELSON_FRONT_THREADS: String(load.frontCount ?? 0) },
+    environment: {
+      KEELSON_HTTP_KEYS: "true",
+      KEELSON_FRONT_THREADS: String(load.frontCount ?? 0),
+      ...load.isGuest && { ETCD_ROOT_PASSWORD: ROOT_PASSWORD },
+    },
     flags,
   });
   const phases: Record<string, { figure: number; usedCpu: number }> = {};
@@ -117,12 +121,15 @@ async function measure({ kind, command, port, dataDirectory }: Server, load: Loa
 
 async function enableGuests(endpoint: string): Promise<void> {
   const commands = [
-    `user add root:${ROOT_PASSWORD}`,
     `role add ${GUEST_ROLE}`,
     `role grant-permission ${GUEST_ROLE} --prefix read app/`,
-    "auth enable",
   ];
   for (const command of commands) {
-    await executeOrThrow(programPath("etcdctl"), ["--endpoints", endpoint, ...command.split(" ")]);
+    await executeOrThrow(programPath("etcdctl"), [
+      "--endpoints",
+      endpoint,
+      `--user=root:${ROOT_PASSWORD}`,
+      ...command.split(" "),
+    ]);
   }
 }

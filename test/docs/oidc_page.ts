@@ -39,11 +39,13 @@ export class OidcExample {
     this.#options = options;
     this.#before = commands.slice(0, start);
     // As the page says, an example replaces the first example's commands that contain "oidc".
-    const first = commandsOf(OIDC_EXAMPLES[0]).slice(1);
+    const [exported, , ...first] = commandsOf(OIDC_EXAMPLES[0]);
+    const [variable, value] = exported.replace("export ", "").split("=");
     const own = commands.slice(start + 1).filter(isAboutOidc);
     this.#after = first.filter((command) => !isAboutOidc(command)).toSpliced(first.findIndex(isAboutOidc), 0, ...own);
     this.member = new MemberProcess({
       ...options,
+      environment: { [variable]: value },
       dataDirectory: join(options.directory, `member-${options.port}`),
       flags: [...commands[start].split(/ +/).slice(1), ...options.flags],
     });

@@ -1,4 +1,4 @@
-/** A start does not expose data by mistake, and a member that already runs with the mistake keeps starting. */
+/** A start does not expose data by mistake, whatever the member has done before. */
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -32,9 +32,6 @@ async function serves(command: string[], meanwhile?: () => Promise<unknown>): Pr
 }
 
 const errorOf = async (command: string[]) => (await execute("env", command, { directory })).stderr;
-
-/** Makes the data directory look as 0.10.0 leaves it. */
-const dropRecord = () => rmSync(join(directory, "data/member/exposure"));
 
 function withFile(text: string, ...args: string[]): string[] {
   const urls = `listen-client-urls: ${clientUrl}\nadvertise-client-urls: ${clientUrl}\nlisten-peer-urls: ${peerUrl}`;
@@ -71,19 +68,15 @@ test("the variables of Kubernetes' Services are no mistake, and neither is a key
   expect(await errorOf(["KEELSON_BACKUP_KEY=key", ...withFile("", "config")])).not.toContain("failed to verify");
 }, 60_000);
 
-test("a member refuses a new mistake, but keeps starting with one from before its upgrade", async () => {
+test("a member with data refuses a mistake too", async () => {
   await serves(withFile(""));
   expect(await errorOf(withFile(MISPLACED))).toContain("set --secret-file");
-  dropRecord();
-  await serves(withFile(MISPLACED));
-  await serves(withFile(MISPLACED));
-  expect(await errorOf(withFile(`${MISPLACED}\nauth: {users-file: users.yaml}`))).toContain("set --auth-users-file");
 }, 120_000);
 
 const OPEN = /no authentication.*whole network full access.*ALLOW_NONE_AUTHENTICATION=yes/;
 
-function argsFor(listenUrl: string, advertisedUrl = clientUrl): string[] {
-  const urls = [`--listen-client-urls=${listenUrl}`, `--advertise-client-urls=${advertisedUrl}`];
+function argsFor(listenUrl: string): string[] {
+  const urls = [`--listen-client-urls=${listenUrl}`, `--advertise-client-urls=${clientUrl}`];
   const peer = [`--initial-advertise-peer-urls=${peerUrl}`, `--initial-cluster=default=${peerUrl}`];
   return ["--data-dir=data", `--listen-peer-urls=${peerUrl}`, ...urls, ...peer];
 }
@@ -91,20 +84,32 @@ function argsFor(listenUrl: string, advertisedUrl = clientUrl): string[] {
 const onLocalhost = () => [KEELSON, ...argsFor(clientUrl)];
 
 /** Starts on a network address that counts as Keelson's choice, because it is among the image's default arguments. */
-function onNetwork(advertisedUrl?: string): string[] {
-  const args = argsFor(clientUrl.replace("127.0.0.1", "0.0.0.0"), advertisedUrl);
+function onNetwork(): string[] {
+  const args = argsFor(clientUrl.replace("127.0.0.1", "0.0.0.0"));
   return [`KEELSON_IMAGE_ARGS=${args.join(" ")}`, KEELSON, ...args];
 }
 
 const keelson = (...args: string[]) => executeOrThrow(KEELSON, args, { directory });
 const call = (...args: string[]) => keelson(...args, `--endpoints=${clientUrl}`);
 
-test("a localhost directory comes to the network only on request, and then starts without it", async () => {
-  await serves(onLocalhost(), () => call("put", "a", "b"));
+test("open data is served on the network only while that is requested, as `config` says", async () => {
+  await serves(["ALLOW_NONE_AUTHENTICATION=yes", ...onNetwork()], () => call("put", "a", "b"));
   expect(await errorOf(onNetwork())).toMatch(OPEN);
-  await serves(["ALLOW_NONE_AUTHENTICATION=yes", ...onNetwork()]);
+  const [defaults] = onNetwork();
+  const config = [defaults, KEELSON, "config"];
+  expect(await errorOf(config)).toMatch(OPEN);
+  expect(await errorOf(["ALLOW_NONE_AUTHENTICATION=yes", ...config])).not.toMatch(OPEN);
   await serves(onLocalhost());
-  await serves(onNetwork());
+}, 120_000);
+
+test("open data gets authentication with the root password", async () => {
+  await serves(onLocalhost(), () => call("put", "a", "b"));
+  await serves(["ETCD_ROOT_PASSWORD=secret", ...onNetwork()], async () => {
+    await expect(call("user", "add", "root:mine")).rejects.toThrow("user name is empty");
+    for (const command of ["user add root:secret", "user grant-role root root", "auth enable", "get a"]) {
+      await call(...command.split(" "), "--user=root:secret");
+    }
+  });
 }, 120_000);
 
 test("a restored snapshot of a localhost member is refused too, until it has a credential", async () => {
@@ -112,39 +117,10 @@ test("a restored snapshot of a localhost member is refused too, until it has a c
   rmSync(join(directory, "data"), { recursive: true });
   await keelson("snapshot", "restore", "saved.db", "--data-dir=data");
   expect(await errorOf(onNetwork())).toMatch(OPEN);
-  dropRecord();
-  expect(await errorOf(onNetwork())).toMatch(OPEN);
   await serves(["ETCD_ROOT_PASSWORD=secret", ...onNetwork()]);
 }, 120_000);
 
 test("data with authentication needs no credential", async () => {
   await serves(["ETCD_ROOT_PASSWORD=secret", ...onLocalhost()]);
-  await serves(onNetwork());
-}, 120_000);
-
-test("without a record, the published URLs tell an upgrade from a move", async () => {
-  await serves(onLocalhost());
-  dropRecord();
-  expect(await errorOf(onNetwork("http://db1:2379"))).toMatch(OPEN);
-  await serves(onNetwork());
-  await serves(onNetwork("http://db1:2379"));
-  dropRecord();
-  await serves(onNetwork("http://db2:2379"));
-}, 120_000);
-
-test("a cluster that is restored in its old place on the network starts as before", async () => {
-  const placeOf = (host: string) => [
-    `--initial-advertise-peer-urls=http://${host}:2380`,
-    `--initial-cluster=default=http://${host}:2380`,
-  ];
-  const command = [KEELSON, ...argsFor(clientUrl, "http://db1:2379").slice(0, -2), ...placeOf("10.0.0.1")];
-  await serves(command, () => call("snapshot", "save", "saved.db"));
-  const restoreAt = (host: string) => {
-    rmSync(join(directory, "data"), { recursive: true });
-    return keelson("snapshot", "restore", "saved.db", "--data-dir=data", ...placeOf(host));
-  };
-  await restoreAt("10.0.0.2");
-  expect(await errorOf(onNetwork())).toMatch(OPEN);
-  await restoreAt("10.0.0.1");
   await serves(onNetwork());
 }, 120_000);

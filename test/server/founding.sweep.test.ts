@@ -44,9 +44,15 @@ test("the image's default arguments found no open cluster, and the refusal leave
   await serves(asImageDefaults(), "ETCD_ROOT_PASSWORD=secret");
 }, 60_000);
 
-test("an open cluster is founded on request, and then starts without it", async () => {
-  await serves(asImageDefaults(), "ALLOW_NONE_AUTHENTICATION=yes");
-  await serves(asImageDefaults());
+test("an open cluster is founded on request", () => serves(asImageDefaults(), "ALLOW_NONE_AUTHENTICATION=yes"), 60_000);
+
+test("an empty root password founds no cluster, but does not stop an existing one", async () => {
+  for (const command of [["config"], []]) {
+    const { stderr } = await execute("env", ["ETCD_ROOT_PASSWORD=", KEELSON, ...command, ...args], { directory });
+    expect(stderr).toMatch(/ETCD_ROOT_PASSWORD is empty.*ALLOW_NONE_AUTHENTICATION=yes/);
+  }
+  await serves("ETCD_ROOT_PASSWORD=", "ALLOW_NONE_AUTHENTICATION=yes");
+  await serves("ETCD_ROOT_PASSWORD=");
 }, 60_000);
 
 test("an address that the operator has given needs no credential", () => serves(), 60_000);

@@ -8,7 +8,6 @@ import { connectionsFor, type RunningServer } from "../../server/mod.ts";
 import { discoverMembers, loopProblem } from "./endpoints.ts";
 import { addressOf, listenProblem, withoutScheme } from "./listen_address.ts";
 import { runProxy } from "./process.ts";
-import { relaySource } from "./relay_source.ts";
 
 export function runGateway({ flags, console }: Invocation): Promise<number> {
   return runProxy(console, "info", (log) => startGateway(flags, log));
@@ -32,7 +31,6 @@ async function startGateway(flags: FlagValues, log: Logger): Promise<RunningServ
     retryDelayMs: flags.duration("retry-delay") || DEFAULT_RETRY_DELAY_MS,
     // Each forwarded connection takes two file descriptors: one to the client, and one to a member.
     connectionsMax: Math.floor(connectionsFor(descriptorLimit()) / 2),
-    relaySource,
     random: Math.random,
   }).catch((error) => Promise.reject(new Error(listenProblem(listenText, error))));
   return { stop: () => Promise.resolve(gateway.stop()), failure: new Promise<never>(() => {}) };

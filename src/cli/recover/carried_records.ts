@@ -4,13 +4,11 @@ import { utf8, utf8Text } from "../../base/bytes.ts";
 import { parseObject } from "../../base/text/json_text.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { IncarnationFile, LEDGER_PATH, readExposure, writeExposure } from "../../member/mod.ts";
+import { IncarnationFile, LEDGER_PATH } from "../../member/mod.ts";
 
 /** Copies the records from the data directory of the cluster `clusterId` to the `recovered` one. */
 export async function carryRecords(dataDirectory: string, clusterId: string, recovered: string): Promise<void> {
   await carryLedger(dataDirectory, clusterId, recovered);
-  const exposure = await readExposure(systemDisk, dataDirectory);
-  if (exposure !== undefined) await writeExposure(systemDisk, recovered, exposure);
 }
 
 /** Without its ledger of the users file, the member would grant the whole file again, and revoke nothing. */

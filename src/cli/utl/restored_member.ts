@@ -22,7 +22,6 @@ import {
   IncarnationFile,
   type InitialMember,
   MetaKey,
-  writeExposure,
 } from "../../member/mod.ts";
 import {
   type Ancestor,
@@ -56,7 +55,6 @@ import { findLaterDirectory } from "./later_directory.ts";
 import { defaultBump, ETCD_TOKEN, raisedToken, sufficientBump } from "./new_history.ts";
 import type { Buckets } from "./rewrite.ts";
 import { mainRevision, revisionKey } from "./schema.ts";
-import { servedNetworkAt } from "./served_network.ts";
 import { isVacant, StagedDirectory } from "./staging.ts";
 
 const AUTH_REVISION_KEY = "authRevision";
@@ -173,7 +171,6 @@ export async function writeMember(
   if (given.bump === "default" && plan.members.length > 1) await checkFixedBump(plan, buckets, await console.log());
   if (given.bump === "default") bumpAuthRevision(buckets);
   const ancestors = await ancestorsOf(buckets, plan.parent);
-  const hasServedNetwork = servedNetworkAt(buckets, plan.members.flatMap(({ peerUrls }) => peerUrls));
   if (keepsClusterId(buckets, plan)) {
     (await console.log()).warn(KEPT_ID_WARNING, { "cluster-id": idText(plan.clusterId) });
   }
@@ -187,7 +184,6 @@ export async function writeMember(
     await buckets.write(join(snapDirectory, "db"), interruption.progress);
     const file = await IncarnationFile.open(systemDisk, data.path, idText(plan.clusterId));
     await file.update(({ history }) => ({ history: { ...history, ancestors } }));
-    await writeExposure(systemDisk, data.path, { lostProtections: [], hasServedNetwork });
     interruption.check();
     const walName = await walNameOf(plan);
     if (walName === undefined) {

@@ -217,8 +217,8 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   "etcdserver: user name is empty": [
     "The request has no credentials, and authentication is enabled or required. Or a new user's name is empty.",
     "Log in with --user=name. If `auth status` says that authentication is disabled, run `auth enable` at one " +
-    "member, with --secret-file or root's password. Without either, add the user root and run it on the member's " +
-    "machine through 127.0.0.1; if the member does not listen there, add that to its --listen-client-urls.",
+    "member, with --secret-file or root's password. Without either, restart that member with ETCD_ROOT_PASSWORD, " +
+    "and add the user root with that password and --user=root.",
   ],
   "etcdserver: user name not found": ["There is no such user.", "See `user list`."],
   "etcdserver: role name already exists": ["The role exists.", "`role grant-permission` adds to it."],

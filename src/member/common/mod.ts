@@ -49,7 +49,6 @@ export type {
   InitialMember,
   MemberOptions,
   Protection,
-  StoredAccess,
 } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";

@@ -86,19 +86,10 @@ export interface Protection {
    * member serves clients from before the secret, or any member advertises http. Default: they are guests at once.
    */
   readonly adoption?: { readonly servesEarlierClients: boolean } | undefined;
-  /** Callers on this machine may manage users and enable authentication. Default: false. */
-  readonly trustsLoopback?: boolean;
+  /** While root has no password of its own, this one yields a setup token. Default: none. */
+  readonly rootPassword?: string | undefined;
   /** A client can show root's certificate. If not, nothing can write while authentication is disabled. Default: false. */
   readonly admitsRootCertificate?: boolean;
-}
-
-/** What the opened data says about the access to it. */
-export interface StoredAccess {
-  /** Whether the member has resumed from a WAL that lists it. False if it founds or joins a cluster. */
-  readonly isResumed: boolean;
-  readonly isAuthEnabled: boolean;
-  /** The client URLs that the members have published. A restored cluster has none yet. */
-  readonly clientUrls: readonly string[];
 }
 
 /** A member's settings and its I/O interfaces, such as the disk and the clock. Durations are in milliseconds. */
@@ -132,8 +123,6 @@ export interface MemberOptions extends AccessOptions {
    * Awaited once the data is open, before any peer is contacted and any election is held. A rejection ends the start.
    */
   readonly admit?: (data: OpenedData) => Promise<void>;
-  /** Awaited after `admit`, and under the same conditions. */
-  readonly beforeExposure?: (data: StoredAccess) => Promise<void>;
   /** Whether this member gives up uncommitted entries and all other members, and continues alone. */
   readonly forcesNewCluster?: boolean;
   /** Enables Raft's PreVote phase. Default: true, as in etcd. */

@@ -13,7 +13,7 @@ import {
   usersNamed,
 } from "../common/mod.ts";
 import type { SetupTokens, SimpleTokens } from "../tokens/mod.ts";
-import { confinesCallers, isFromThisMachine } from "./confinement.ts";
+import { confinesCallers } from "./confinement.ts";
 import { isBoundTo } from "./jwt_binding.ts";
 import { UnidentifiedCaller } from "./unidentified.ts";
 
@@ -24,14 +24,14 @@ export interface CallersParts extends Pick<Common, "clock" | "log" | "replica" |
 }
 
 /** A call's token and certificate, and how long the call can wait for their verification. */
-export type Credentials = Patience & Pick<Call, "metadata" | "certificate"> & Partial<Pick<Call, "peer">>;
+export type Credentials = Patience & Pick<Call, "metadata" | "certificate">;
 
 /** Why a token could not be checked. It may well be valid. */
 export type CallerError = MemberError | "provider_unavailable";
 
 /**
- * What an RPC allows a caller without a credential: to read the public keys ("reader"), to set up authentication from
- * this machine or with a setup token ("setup"), or nothing ("other").
+ * What an RPC allows a caller without a credential: to read the public keys ("reader"), to set up authentication
+ * with a setup token ("setup"), or nothing ("other").
  */
 export type GuestUse = "reader" | "setup" | "other";
 
@@ -76,14 +76,9 @@ export class Callers {
     if (!confinesCallers(access, replica.keyspace.auth, replica.membership)) {
       return tokenOf(call) === "" ? ANONYMOUS : this.#ignored;
     }
-    if (use === "setup" && this.#maySetUp(call)) return ANONYMOUS;
+    if (use === "setup" && this.#setupTokens.isValid(tokenOf(call))) return ANONYMOUS;
     const certified = this.#certified(call);
     return certified?.credential === ROOT || certified?.refusal !== undefined ? certified : this.#guests[use];
-  }
-
-  #maySetUp(call: Credentials): boolean {
-    if (this.#parts.access.protection!.trustsLoopback && isFromThisMachine(call)) return true;
-    return this.#setupTokens.isValid(tokenOf(call));
   }
 
   /** Identifies a caller by its certificate, unless a gateway or proxy presents its own certificate for all clients. */

@@ -3,8 +3,8 @@ import { equalBytes, prefixEnd, successor } from "../../base/bytes.ts";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
-import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";
-import type { AccessOptions } from "../common/mod.ts";
+import { type AuthStore, type KeySpan, ROOT } from "../../state/auth/mod.ts";
+import type { AccessOptions, Protection } from "../common/mod.ts";
 import { confinesCallers } from "./confinement.ts";
 
 const RANGES_NAMED_MAX = 20;
@@ -16,12 +16,19 @@ export function guestConditions(auth: AuthStore, membership: Membership, options
   if (auth.isEnabled) return keys;
   if (protection === undefined) return [];
   if (!confinesCallers(options, auth, membership)) return [condition("SECRET_UNENFORCED", {})];
-  const { settings, trustsLoopback, admitsRootCertificate } = protection;
-  const access = trustsLoopback
-    ? "through 127.0.0.1, which --listen-client-urls must include, or with `--user root` if root has a password"
-    : "with --secret-file";
+  const { settings, admitsRootCertificate } = protection;
+  const access = setupAccess(auth, protection);
   if (admitsRootCertificate) return [condition("LOGINS_DISABLED", { settings, access }), ...keys];
   return [{ ...condition("LOGINS_DISABLED", { settings, access, refused: "every put" }), effect: "refusal" }, ...keys];
+}
+
+/** Says how an operator gets the permission to enable authentication. */
+function setupAccess(auth: AuthStore, { settings, rootPassword, admitsRootCertificate }: Protection): string {
+  if (settings.includes("--secret-file")) return "with --secret-file";
+  if (admitsRootCertificate) return "with root's certificate";
+  if (rootPassword !== undefined || auth.user(ROOT)?.password.length) return "at one member, with `--user root`";
+  return "at one member with `--user root`, once it has restarted with a password in ETCD_ROOT_PASSWORD, " +
+    "or in a readable ETCD_ROOT_PASSWORD_FILE";
 }
 
 function publicKeys(auth: AuthStore, role: string): Condition[] {

@@ -70,6 +70,7 @@ export class Logins {
   #digestKey: Uint8Array | undefined;
   /** Passwords of unknown users are compared with this hash, so that they take as long to refuse as wrong ones. */
   readonly #dummyHash: string;
+  #settingHash: Promise<Uint8Array> | undefined;
 
   constructor(parts: LoginsParts, setupTokens: SetupTokens) {
     this.#parts = parts;
@@ -166,13 +167,14 @@ export class Logins {
 
   /**
    * Gives root a setup token. A wrong password gets etcd's response, after which clients continue without a token, so
-   * that a caller on loopback or with root's certificate keeps its access.
+   * that a caller with root's certificate keeps its access.
    */
   async #logInForSetup(password: string, client: PasswordClient): Promise<LoginResult> {
     const { log, replica } = this.#parts;
-    const root = replica.keyspace.auth.user(ROOT);
-    if (root === undefined || root.password.length === 0) return failed("auth_not_enabled");
-    const hash = root.password;
+    const hash = replica.keyspace.auth.user(ROOT)?.password ?? EMPTY_BYTES;
+    const expected = hash.length > 0 ? hash : await this.#hashOfSetting();
+    if (expected === undefined) return failed("auth_not_enabled");
+    const root = { name: ROOT, password: expected };
     const isRight = await this.#queue.run(client, () => this.#isRight(root, utf8(password)));
     if (isRight === undefined) return ABANDONED;
     if (!isRight) {
@@ -181,6 +183,13 @@ export class Logins {
     }
     const response = create(AuthenticateResponseSchema, { token: this.#setupTokens.issue(hash) });
     return succeeded(replica.keyspace.store.revision, [toBinary(AuthenticateResponseSchema, response)]);
+  }
+
+  /** Hashes the root password of the member's settings once, so that guessing it is as slow as for a stored one. */
+  #hashOfSetting(): Promise<Uint8Array> | undefined {
+    const { passwords, protection, bcryptCost = BCRYPT_COST } = this.#parts.access;
+    if (protection?.rootPassword === undefined) return undefined;
+    return this.#settingHash ??= passwords.hash(utf8(protection.rootPassword), bcryptCost).then(utf8);
   }
 
   async #check(username: string, password: string): Promise<AuthError | undefined> {
@@ -192,7 +201,7 @@ export class Logins {
     return await this.#isRight(user, utf8(password)) ? undefined : "auth_failed";
   }
 
-  #isRight(user: User | undefined, password: Uint8Array): Promise<boolean> {
+  #isRight(user: Pick<User, "name" | "password"> | undefined, password: Uint8Array): Promise<boolean> {
     const { clock, crypto, entropy, access: { passwords } } = this.#parts;
     if (user === undefined) return passwords.verify(password, this.#dummyHash).then(() => false);
     this.#digestKey ??= entropy.fill(new Uint8Array(32));

@@ -115,12 +115,6 @@ export async function bootstrap(options: MemberOptions, target: BootstrapTarget)
     if (!started.isRestart) failover.follow(started.raft.log, started);
     const data = await openData(options, { ...started, ...target, failover, hadWal, dataDirectory: directory.path });
     await options.admit?.(data);
-    const members = target.membership.list();
-    await options.beforeExposure?.({
-      isResumed: started.isRestart && members.some(({ id }) => id === started!.memberId),
-      isAuthEnabled: target.keyspace.auth.isEnabled,
-      clientUrls: members.flatMap(({ clientUrls }) => clientUrls),
-    });
     return { ...started, data };
   } catch (error) {
     // The first error is the reason of the failure. A second one while closing would only hide it.

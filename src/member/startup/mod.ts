@@ -8,7 +8,7 @@
  * returns under its old identity. It starts with an empty database, not an empty file, so etcd can open the directory
  * at any time.
  *
- * Read: bootstrap (force_new_cluster, bootstrap_defragment), incarnation_file, failover_file, exposure_file, opened_data,
+ * Read: bootstrap (force_new_cluster, bootstrap_defragment), incarnation_file, failover_file, opened_data,
  * joining (peer_urls), initial_election, publication.
  *
  * Differences from etcd:
@@ -19,7 +19,6 @@
 
 export { bootstrap, type Bootstrapped, encodeAddMember } from "./bootstrap.ts";
 export { defragmentAtStart } from "./bootstrap_defragment.ts";
-export { type Exposure, readExposure, writeExposure } from "./exposure_file.ts";
 export { FailoverFile } from "./failover_file.ts";
 export { IncarnationFile } from "./incarnation_file.ts";
 export { advanceElection } from "./initial_election.ts";

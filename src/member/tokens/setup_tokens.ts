@@ -1,9 +1,10 @@
 /**
- * The tokens that root gets for its password while a protected member has authentication disabled. They allow what a
- * caller on loopback may do. Only the issuing process knows them, because etcd's state machine refuses such a login.
+ * The tokens that root gets for its password while a protected member has authentication disabled. They let it manage
+ * users and enable authentication. Only the issuing process knows them, because etcd's state machine refuses such a
+ * login.
  */
 
-import { concatBytes, equalBytes, utf8 } from "../../base/bytes.ts";
+import { concatBytes, EMPTY_BYTES, equalBytes, utf8 } from "../../base/bytes.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { ROOT } from "../../state/auth/mod.ts";
@@ -26,7 +27,7 @@ export class SetupTokens {
     this.#parts = parts;
   }
 
-  /** Returns a token that is valid only while root's password has the hash that the login was checked against. */
+  /** Returns a token that is valid only while root's stored hash is `hash`, which is empty if it has no password. */
   issue(hash: Uint8Array): string {
     return this.#tokenOf(hash, Math.ceil(this.#parts.clock.monotonicMs()) + SETUP_TOKEN_TTL_MS);
   }
@@ -34,10 +35,10 @@ export class SetupTokens {
   isValid(token: string): boolean {
     const { clock, crypto, replica } = this.#parts;
     const untilMs = Number(TOKEN.exec(token)?.[1] ?? 0);
-    const root = replica.keyspace.auth.user(ROOT);
-    if (root === undefined || untilMs <= clock.monotonicMs()) return false;
+    const hash = replica.keyspace.auth.user(ROOT)?.password ?? EMPTY_BYTES;
+    if (untilMs <= clock.monotonicMs()) return false;
     // Comparing digests keeps the comparison's duration from revealing the signature.
-    return equalBytes(crypto.sha256(utf8(token)), crypto.sha256(utf8(this.#tokenOf(root.password, untilMs))));
+    return equalBytes(crypto.sha256(utf8(token)), crypto.sha256(utf8(this.#tokenOf(hash, untilMs))));
   }
 
   #tokenOf(hash: Uint8Array, untilMs: number): string {

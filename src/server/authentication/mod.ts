@@ -8,10 +8,12 @@
  * 2. A cluster that has held a key gets authentication only by adopting `--secret-file`, and never after it was
  *    disabled.
  * 3. An invalid file changes nothing. Nor does one that seems half-saved.
+ * 4. Only the settings and the replicated state decide whether a member may serve without authentication.
  *
- * Read: text_files, users_format, users_worker, users_file, ledger_file, users_review, root_credential, setup,
- * metrics.
+ * Read: text_files, users_format, users_worker, users_file, ledger_file, users_review, root_credential,
+ * protection, open_access, setup, metrics.
  */
 
 export { usersFileMetrics } from "./metrics.ts";
+export { missingCredentialProblem, openAddressProblem } from "./open_access.ts";
 export { AuthenticationSetup } from "./setup.ts";

@@ -1,7 +1,8 @@
+import { attempt } from "../../base/errors/attempt.ts";
 import type { Config, Environment } from "../../config/mod.ts";
 import { isSecureScheme } from "../../io/net.ts";
 import type { Protection } from "../../member/mod.ts";
-import { requiresAuthentication } from "./root_credential.ts";
+import { readRootPassword, requiresAuthentication } from "./root_credential.ts";
 
 export type ProtectionConfig =
   & Pick<Config, "secretFile" | "isAdoptingSecret" | "authUsersFile" | "authGuestRole" | "authOidcIssuer">
@@ -27,8 +28,9 @@ export function protectionOf(config: ProtectionConfig, environment: Environment)
   }).flatMap(([name, value]) => value ? name : []);
   if (settings.length === 0) return undefined;
   const adoption = hasSecret && settings.length === 1 ? { servesEarlierClients: config.isAdoptingSecret } : undefined;
-  // With a secret, root has a certificate. Loopback then needs no trust, which a proxy on this machine would pass on.
-  return { settings, adoption, trustsLoopback: !hasSecret, admitsRootCertificate: admitsRootCertificate(config) };
+  // An unreadable password file must not stop an existing cluster, which seldom needs it.
+  const rootPassword = attempt(() => readRootPassword(environment));
+  return { settings, adoption, rootPassword, admitsRootCertificate: admitsRootCertificate(config) };
 }
 
 function admitsRootCertificate(config: ProtectionConfig): boolean {

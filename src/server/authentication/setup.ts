@@ -18,14 +18,9 @@ import {
 } from "../../member/mod.ts";
 import { isProviderName } from "../../transport/tokens/mod.ts";
 import type { LedgerFile } from "./ledger_file.ts";
-import { type ProtectionConfig, protectionOf } from "./protection.ts";
-import {
-  allowsOpenAccess,
-  emptyRootVariable,
-  hasRootPassword,
-  readRootPassword,
-  requiresAuthentication,
-} from "./root_credential.ts";
+import { missingCredentialProblem, type OpenAccessConfig, openAddressProblem } from "./open_access.ts";
+import { protectionOf } from "./protection.ts";
+import { emptyRootVariable, hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
 import type { FileDeclarations, UsersFile } from "./users_file.ts";
 import { UsersReview } from "./users_review.ts";
 
@@ -36,12 +31,6 @@ const REVOCATION_DELAY_MS = 10_000;
 const RETRY_MS = 100;
 const WARNING_INTERVAL_MS = 30_000;
 
-const CREDENTIAL_REMEDY =
-  "set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes";
-/** A root password would not do here, since it enables authentication only on a new cluster. */
-const OPEN_DATA_REMEDY =
-  "enable authentication while it serves only localhost, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes";
-
 const NOTHING: Declarations = { roles: [], users: [] };
 const NO_LEDGER: LedgerStore = { ledger: EMPTY_LEDGER, hasRecord: false, save: () => Promise.resolve() };
 
@@ -50,10 +39,7 @@ export interface AuthenticationParts {
   readonly log: Logger;
   readonly disk: Disk;
   readonly environment: Environment;
-  readonly config:
-    & ProtectionConfig
-    & Pick<Config, "dataDir">
-    & Partial<Pick<Config, "chosenNetworkUrl" | "provider">>;
+  readonly config: OpenAccessConfig & Pick<Config, "dataDir"> & Partial<Pick<Config, "provider">>;
 }
 
 export class AuthenticationSetup {
@@ -92,54 +78,30 @@ export class AuthenticationSetup {
     return new AuthenticationSetup(parts, new UsersFile(path), LedgerFile.open);
   }
 
-  /** Throws if this member must not found a cluster. */
+  /** Throws if this member must not found a cluster, because its credentials are unusable or missing. */
   checkFounding(): void {
-    this.#checkCredentials();
-    this.#refuseOpenAccess("a new cluster", CREDENTIAL_REMEDY);
-  }
-
-  /** Throws if data without authentication must not be served at an address where it has not been served before. */
-  checkOpenData(): void {
-    this.#refuseOpenAccess("this data has no authentication, and serving it", OPEN_DATA_REMEDY);
-  }
-
-  #refuseOpenAccess(subject: string, remedy: string): void {
-    const { environment, config: { chosenNetworkUrl, clientSecurity } } = this.#parts;
-    const needsCertificate = chosenNetworkUrl?.startsWith("https:") && Boolean(clientSecurity?.caFile);
-    const isProtected = this.protection !== undefined || needsCertificate;
-    if (chosenNetworkUrl === undefined || isProtected || allowsOpenAccess(environment)) return;
-    throw new Error(
-      `${subject} at ${chosenNetworkUrl} would give the whole network full access: ${remedy}`,
-    );
-  }
-
-  /**
-   * Throws if the credentials of a new cluster are unusable or missing. An existing cluster starts with an invalid users
-   * file: a typing error must not keep it down after a power failure.
-   */
-  #checkCredentials(): void {
-    const { environment } = this.#parts;
+    const { config, environment } = this.#parts;
     this.#lastRead = this.#file?.read();
     readRootPassword(environment);
-    if (this.#hasRootCredential || !requiresAuthentication(environment)) return;
-    throw new Error(
-      `ALLOW_NONE_AUTHENTICATION=${environment.ALLOW_NONE_AUTHENTICATION} forbids a new cluster without authentication: ` +
-        CREDENTIAL_REMEDY,
-    );
+    if (!this.#hasRootCredential) refuse(missingCredentialProblem(config, environment));
+    refuse(openAddressProblem(config, environment));
   }
 
   /**
-   * Resolves when clients may be served. The member must be ready, so that it has applied all that was committed before
-   * it started.
+   * Resolves when clients may be served, and rejects if they must not be. The member must be ready, so that it has
+   * applied all that was committed before it started.
    */
   async start(member: Member): Promise<void> {
-    const { log, config } = this.#parts;
+    const { log, config, environment } = this.#parts;
+    if (!member.facade.access.isEnabled) refuse(openAddressProblem(config, environment));
     this.#store = await this.#openLedger(member);
     const provisioner = new Provisioner(member, this.#store, {
       byCertificate: this.#hasSecret || Boolean(config.clientSecurity?.requiresCertificate),
       byOidc: (user) => config.provider !== undefined && isProviderName(user, config.provider),
     });
-    if (provisioner.isClusterNew) this.#checkCredentials();
+    // Only a new cluster needs a valid users file. A typing error must not keep another down after a power failure.
+    if (provisioner.isClusterNew) this.#lastRead = this.#file?.read();
+    if (provisioner.isClusterNew && requiresAuthentication(environment)) this.checkFounding();
     if (provisioner.isClusterNew && this.#hasRootCredential) {
       await this.#secure(provisioner);
     } else if (!provisioner.wasEverEnabled && this.#hasAdoptedSecret(member)) {
@@ -156,7 +118,8 @@ export class AuthenticationSetup {
         : "without root's certificate is only a guest";
       log.warn(`authentication is disabled: every client ${who}`, {
         reason: this.#whyDisabled(provisioner),
-        remedy: "give the clients users, add the user root with the role root, then run: keelson auth enable",
+        remedy: member.conditions.find(({ code }) => code === "LOGINS_DISABLED")?.remedy ??
+          "give the clients users, add the user root with the role root, then run: keelson auth enable",
       });
     }
     this.#provisioner = provisioner;
@@ -317,4 +280,8 @@ export class AuthenticationSetup {
     this.#isPartlyApplied = problems.length > 0;
     if (this.#isPartlyApplied) log.error("cannot apply a part of --auth-users-file", { problems });
   }
+}
+
+function refuse(problem: string | undefined): void {
+  if (problem !== undefined) throw new Error(problem);
 }

@@ -1,7 +1,6 @@
 /** Lists and restores backups for the autopilot. */
 
 import { randomUUID } from "node:crypto";
-import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { chooseTimeline, type Decision, type Plan, type Report, wait } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import { systemDisk as disk } from "../../io/system/mod.ts";
@@ -42,18 +41,6 @@ export class Backups {
     const { state, problem, address } = this.source;
     if (this.source !== this.own && state === "empty") return wait("BACKUP_MISSING", { backupUrl: address });
     return problem === undefined ? undefined : wait("BACKUP_UNREADABLE", { error: problem });
-  }
-
-  /** Whether a restore of `source` continues the cluster that was at `peerUrls`, rather than founding another one. */
-  continuesClusterAt(peerUrls: readonly string[]): boolean {
-    const { state, archived } = this.source;
-    const timeline = state === "present" ? chooseTimeline(archived, peerUrls) : [];
-    if (Array.isArray(timeline)) return false;
-    const earlierUrls = timeline.peerUrls ?? [];
-    if (earlierUrls.some((url) => peerUrls.includes(url))) return true;
-    // A cluster may come back from its own backup at other addresses, but one on localhost has not served the network.
-    const wasLocal = earlierUrls.length > 0 && earlierUrls.every(isLoopbackEndpoint);
-    return this.source === this.own && !wasLocal;
   }
 
   async refreshSource(intervalMs: number): Promise<void> {

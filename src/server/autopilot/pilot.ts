@@ -72,8 +72,6 @@ export interface Start {
   readonly name: string;
   readonly clusterToken: string;
   readonly origin: () => Promise<ClusterOrigin>;
-  /** The autopilot is founding, restoring or joining a cluster, and has checked itself that it may be open. */
-  readonly isChecked: boolean;
   /**
    * Resolves when the autopilot allows the member to take part in Raft with the data that it has opened. Rejects with
    * MemberRemovedError if the data is to be set aside.
@@ -160,7 +158,7 @@ export class Pilot {
     const { plan, disk, stage } = this.#state.record;
     if (plan?.restores && !this.#state.hasWal) {
       await this.#backups.refreshSource(BACKUP_READ_INTERVAL_MS);
-      if (!await restoreBackup(config, plan, this.#backups.source, log, () => this.#admitOpenData(plan))) {
+      if (!await restoreBackup(config, plan, this.#backups.source, log, () => this.#admitOpenData())) {
         // The other founders only join a restored cluster, so none has acted on the plan, and it can be given up.
         await this.#state.withdraw();
         return await this.prepare(onWait);
@@ -176,7 +174,6 @@ export class Pilot {
       name: founder?.name ?? config.name,
       clusterToken: plan?.token ?? "",
       origin: () => this.#origin(),
-      isChecked: stage === "decided",
       admit: (data) =>
         this.#admit(this.#keeper = new DataKeeper(data, clock, (text) => this.#narrator.warn(text)), onWait),
     };
@@ -419,9 +416,8 @@ export class Pilot {
     await this.#state.save({ disk: this.#state.record.disk, stage: "empty", plan });
   }
 
-  /** Restored data without authentication founds an open cluster, unless that cluster has served here before. */
-  async #admitOpenData({ founders }: NonNullable<DiskRecord["plan"]>): Promise<void> {
-    if (this.#backups.continuesClusterAt(founders.map(({ peerUrl }) => peerUrl))) return;
+  /** Restored data without authentication founds an open cluster. */
+  async #admitOpenData(): Promise<void> {
     try {
       this.#parts.checkFounding();
     } catch (refusal) {

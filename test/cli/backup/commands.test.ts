@@ -52,7 +52,7 @@ test("a restore goes into a directory or a file, above every revision that clien
   expect(JSON.parse(status.out).revision).toBe(revision + 1000);
   const data = join(directory, "new.etcd");
   expect((await backup("restore", ...from, "--data-dir", data)).code).toBe(0);
-  expect(readdirSync(join(data, "member")).sort()).toEqual(["exposure", "history", "snap", "wal"]);
+  expect(readdirSync(join(data, "member")).sort()).toEqual(["history", "snap", "wal"]);
   // Neither is overwritten, and no other file is left.
   expect((await backup("restore", ...from, "--data-dir", data)).error).toContain("not empty");
   expect((await backup("restore", ...from, "--output", file)).error).toContain("exists");

@@ -137,7 +137,7 @@ test.each([9n * 10n ** 15n, 2n ** 53n, 2n ** 64n - 1n])("a bump of %p is refused
 test("the log may be elsewhere", async () => {
   const walPath = join(directory, "log", "wal");
   await restore([`--wal-dir=${walPath}`]);
-  expect(readdirSync(join(target, "member")).sort()).toEqual(["exposure", "history", "snap"]);
+  expect(readdirSync(join(target, "member")).sort()).toEqual(["history", "snap"]);
   expect(readdirSync(walPath)).toEqual(["0000000000000000-0000000000000000.wal"]);
 });
 

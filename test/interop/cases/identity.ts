@@ -33,15 +33,18 @@ export const identity: Case = {
     await provider.start("first");
     const [cleartext, secure] = [context.takePort(), context.takePort()];
     const urls = `http://127.0.0.1:${cleartext},https://127.0.0.1:${secure}`;
-    await context.start("subject", [
+    const flags = [
       ...["--listen-client-urls", urls, "--advertise-client-urls", urls],
       ...["--cert-file", file("server.crt"), "--key-file", file("server.key")],
       ...["--trusted-ca-file", file("ca.crt"), "--client-cert-auth", "--auth-cert-username", "uri"],
       ...["--auth-oidc-issuer", issuer, "--auth-oidc-audience", "keelson", "--auth-oidc-ca-file", file("ca.crt")],
       ...["--auth-oidc-groups-claim", "groups"],
-    ], cleartext);
+    ];
+    const environment = { ETCD_ROOT_PASSWORD: "root" };
+    await context.startServer("subject", { clientPort: cleartext, flags, environment });
     const endpoint = ["--endpoints", `127.0.0.1:${cleartext}`];
-    for (const line of SETUP) await executeOrThrow(programPath("etcdctl"), [...endpoint, ...line.split(" ")]);
+    const root = [...endpoint, "--user=root:root"];
+    for (const line of SETUP) await executeOrThrow(programPath("etcdctl"), [...root, ...line.split(" ")]);
 
     const expectAnswer = async (text: string, ...args: string[]) => {
       const { stdout, stderr } = await execute(programPath("etcdctl"), args);
@@ -88,8 +91,5 @@ const SETUP = [
   "user grant-role oidc-group:staff reader",
   `user add ${SPIFFE_ID} --no-password`,
   `user grant-role ${SPIFFE_ID} reader`,
-  "user add root:root",
-  "user grant-role root root",
-  "auth enable",
-  "put b b --user root:root",
+  "put b b",
 ];

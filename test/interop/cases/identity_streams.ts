@@ -63,13 +63,14 @@ async function startSite(context: Context) {
   const tlsFlags = ["--cert-file", file("server.crt"), "--key-file", file("server.key")];
   const cluster = await Cluster.start(context, [{}, { flags: ["--front-threads", "1"] }, {}], {
     tls: "by flags",
+    defaults: { wrapper: ["env", "ETCD_ROOT_PASSWORD=root"] },
     flags: [
       ...[...tlsFlags, ...serverTlsFlags(context.directory, "peer-"), "--max-client-calls", "1000"],
       ...["--auth-oidc-issuer", ISSUER, "--auth-oidc-audience", "keelson", "--auth-oidc-groups-claim", "groups"],
       ...["--auth-oidc-jwks", provider.url, "--auth-oidc-ca-file", file("ca.crt")],
     ],
   });
-  for (const line of SETUP) await cluster.etcdctl(...line.split(" "));
+  for (const line of SETUP) await cluster.etcdctl(...line.split(" "), "--user=root:root");
   const [direct, fronted, proxied] = cluster.members.map(({ secureUrl }) => secureUrl);
   const port = context.takePort();
   await context.launch("proxy", [
@@ -104,9 +105,6 @@ const SETUP = [
   "role grant-permission app readwrite --prefix app/",
   "user add oidc-group:staff --no-password",
   "user grant-role oidc-group:staff app",
-  "user add root:root",
-  "user grant-role root root",
-  "auth enable",
 ];
 
 /**

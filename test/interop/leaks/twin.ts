@@ -58,17 +58,17 @@ export class Twin {
     this.#ports = { member: context.takePort(), proxy: context.takePort() };
     // Equal advertised addresses give the twins equal member and cluster IDs.
     const ports = { clientPort: this.#ports.member, peerPort: context.takePort(), advertisedPort: settings.port + 90 };
-    this.#member = context.server("subject", { command, ...ports, flags: [...FLAGS, ...flags] });
+    const environment = { ETCD_ROOT_PASSWORD: data.MARKER };
+    this.#member = context.server("subject", { command, ...ports, environment, flags: [...FLAGS, ...flags] });
     this.#proxy = context.adopt(new Process(join(directory, `proxy-${this.#ports.proxy}.log`)));
   }
 
   async start(): Promise<void> {
     const privateName = this.#privateName;
     await this.#member.start();
-    await this.#addUser("root", data.MARKER, {});
+    await this.logIn("root");
     await this.#addUser(privateName, data.MARKER, { [data.MARKER]: Permission_Type.READWRITE });
     for (const [name, prefixes] of Object.entries(data.USERS)) await this.#addUser(name, data.PASSWORD, prefixes);
-    await this.asRoot(Auth.method.authEnable, {});
     await this.#logIn();
     for (const ID of data.PRIVATE_LEASES) await this.asRoot(Lease.method.leaseGrant, { ID, TTL: data.TTL });
     // Each also has a public key, which comes first, so that one readable key is not taken for the whole lease.

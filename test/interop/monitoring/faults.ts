@@ -238,14 +238,15 @@ export function openFaults(site: Site, monitor: Monitor, disks: { data: SmallDis
       alert: "critical KeelsonProblem LOGINS_DISABLED",
       advice: /`auth enable`/,
       async cause() {
+        await run("user", "add", "root:word");
         await first.stop();
         first.spawn("--auth-guest-role=public");
         await first.ready();
       },
       async follow() {
-        await run("user", "add", "root:word");
-        await run("user", "grant-role", "root", "root");
-        await run("auth", "enable");
+        const asRoot = ["--endpoints", first.endpoint, "--user=root:word", ...PATIENT];
+        await cluster.keelson("user", "grant-role", "root", "root", ...asRoot);
+        await cluster.keelson("auth", "enable", ...asRoot);
       },
     },
   ];

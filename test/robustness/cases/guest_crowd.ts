@@ -13,10 +13,7 @@ const ROOT = { user: "root", password: "secret" };
 const SET_UP = [
   "role add guest",
   "role grant-permission guest read --prefix public/",
-  "user add root:secret",
-  "user grant-role root root",
-  "auth enable",
-  "put public/a first --user=root:secret",
+  "put public/a first",
 ];
 
 interface Crowd {
@@ -57,12 +54,12 @@ export const guestCrowd: Case = {
 async function serve(context: Context, { flags, pageCount, admittedMin, limit }: Crowd): Promise<number> {
   const server = context.server({
     flags: ["--auth-guest-role=guest", "--http-keys", ...flags],
-    wrapper: withDescriptors(20_000),
+    wrapper: ["env", `ETCD_ROOT_PASSWORD=${ROOT.password}`, ...withDescriptors(20_000)],
   });
   await server.start();
   const url = `http://127.0.0.1:${server.port}`;
   const run = (command: string) => new Tool(context, [...command.split(" "), `--endpoints=${url}`]);
-  for (const command of SET_UP) run(command).succeeds();
+  for (const command of SET_UP) run(`${command} --user=${ROOT.user}:${ROOT.password}`).succeeds();
   const early = connect(url, ROOT);
   const late = connect(url, ROOT);
   const guest = connect(url);

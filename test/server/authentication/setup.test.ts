@@ -183,6 +183,23 @@ test.each([
   await expect(run(await startMember(), settings, environment)).rejects.toThrow(message);
 });
 
+test.each([
+  [{}, { ETCD_ROOT_PASSWORD: "" }, "ETCD_ROOT_PASSWORD is empty"],
+  [{}, { ETCD_ROOT_PASSWORD_FILE: "" }, "ETCD_ROOT_PASSWORD_FILE is empty"],
+  [{ authGuestRole: "guest" }, { ETCD_ROOT_PASSWORD: "" }, "ETCD_ROOT_PASSWORD is empty"],
+  [{}, { ETCD_ROOT_PASSWORD: "", ETCD_ROOT_PASSWORD_FILE: "", ALLOW_NONE_AUTHENTICATION: "yes" }, undefined],
+  [{}, { ETCD_ROOT_PASSWORD: "secret", ETCD_ROOT_PASSWORD_FILE: "" }, undefined],
+  [SECRET, { ETCD_ROOT_PASSWORD: "" }, undefined],
+  [{ authUsersFile: join(directory, "users.yaml") }, { ETCD_ROOT_PASSWORD: "" }, undefined],
+])("founding with %j and %j is refused: %j", async (settings, environment, message) => {
+  declare("users: [{ name: root, password-file: ann }]");
+  const { clock, disk } = await startMember();
+  const parts = { tasks: new TaskGroup(clock), log: new RecordingLog(), disk, environment };
+  const setup = await AuthenticationSetup.open({ ...parts, config: { ...NO_SETTINGS, ...settings } });
+  if (message === undefined) expect(() => setup.checkFounding()).not.toThrow();
+  else expect(() => setup.checkFounding()).toThrow(message);
+});
+
 test("the file is followed: only differences are written, nothing is deleted, and a broken one changes nothing", async () => {
   const server = await startMember();
   const { auth } = server.member.keyspace;
@@ -363,7 +380,7 @@ test.each([
   [{ ETCD_ROOT_PASSWORD: "", ALLOW_NONE_AUTHENTICATION: "yes" }, undefined, undefined],
   [{ ETCD_ROOT_PASSWORD: "root", ETCD_ROOT_PASSWORD_FILE: "" }, "", undefined],
   [{}, undefined, undefined],
-])("a new cluster with %j and the users file %j warns that it is open: %j", async (environment, text, reason) => {
+])("a running cluster with %j and the users file %j warns that it is open: %j", async (environment, text, reason) => {
   const server = await startMember();
   const { setup, log, started } = await begin(server, text === undefined ? {} : declare(text), environment);
   await server.clock.run(started);
@@ -381,7 +398,7 @@ test("a root password that comes after the first key enables nothing, and protec
   expect(log.with("authentication is disabled")[0].fields.reason).toContain("only on a new cluster");
   expect(setup.protection).toEqual({
     settings: ["ETCD_ROOT_PASSWORD"],
-    trustsLoopback: true,
+    rootPassword: "late",
     admitsRootCertificate: false,
   });
 });

@@ -20,18 +20,3 @@ test.each<[BackupState, BackupState, string, BackupState, string | undefined]>([
   pretend(backups.own, own);
   expect([backups.source.address, backups.report.backup, backups.problem?.reason]).toEqual([source, reported, problem]);
 });
-
-test.each([
-  ["own", "http://db1:2380", true],
-  ["own", "http://elsewhere:2380", true],
-  ["own", "http://localhost:2380", false],
-  ["foreign", "http://db1:2380", true],
-  ["foreign", "http://elsewhere:2380", false],
-])("whether the %s backup of a cluster at %s continues the cluster at db1: %p", (kind, peerUrl, continues) => {
-  const config = { backup: { address: "s3://own" }, backupKeyFile: "" } as Config;
-  const backups = new Backups(config, { restoreFrom: "s3://foreign", restoresIfEmpty: true } as AutopilotSettings);
-  pretend(backups.own, kind === "own" ? "present" : "empty");
-  pretend(backups.source, "present");
-  Object.defineProperty(backups.source, "archived", { value: [{ history: { clusterId: "1" }, peerUrls: [peerUrl] }] });
-  expect(backups.continuesClusterAt(["http://db1:2380"])).toBe(continues);
-});

@@ -79,7 +79,7 @@ export async function connectTo(to: ListenAddress, timeoutMs: number, dial: Dial
   for (let i = 0; i < addresses.length; i++) {
     const shareMs = (endMs - performance.now()) / (addresses.length - i);
     try {
-      const target = { address: addresses[i], port: to.port, from: to.from?.(addresses[i]) };
+      const target = { address: addresses[i], port: to.port, from: to.from };
       return await within(shareMs, text, (signal) => dial(target, signal));
     } catch (error) {
       firstError ??= error;

@@ -1,23 +1,13 @@
-import { isLocalPeer, isWildcardHost } from "../../../base/addresses.ts";
+import { isWildcardHost } from "../../../base/addresses.ts";
 import { formatDuration } from "../../../base/text/duration.ts";
 import type { Clock, Timer } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/log.ts";
-import type {
-  ByteStream,
-  ListenAddress,
-  Network,
-  SourceChoice,
-  StreamAcceptor,
-  StreamServer,
-} from "../../../io/net.ts";
+import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer } from "../../../io/net.ts";
 import { Balancer, type Remote, type ServiceEndpoint } from "./balancer.ts";
 import { joinStreams } from "./joined_streams.ts";
 
 /** An endpoint that does not accept a connection within this time is deactivated for a while. */
 const GATEWAY_CONNECT_MS = 5000;
-
-/** This machine has no address from which a member would take a connection for a remote client's. */
-export class NoRelaySourceError extends Error {}
 
 export interface TcpGatewayOptions {
   readonly network: Network;
@@ -30,8 +20,6 @@ export interface TcpGatewayOptions {
   readonly retryDelayMs: number;
   /** The maximum number of client connections. Further ones are closed at once. */
   readonly connectionsMax: number;
-  /** Chooses the local address for the connections of remote clients. It may throw a NoRelaySourceError. */
-  readonly relaySource: SourceChoice;
   /** Returns a number in [0, 1). */
   random(): number;
 }
@@ -89,16 +77,10 @@ export class TcpGateway implements StreamAcceptor {
   }
 
   async #serve(client: ByteStream): Promise<void> {
-    const from = isLocalPeer(client.remoteAddress) ? undefined : this.#options.relaySource;
     for (let remote = this.#balancer.pick(); remote !== undefined; remote = this.#balancer.pick()) {
       try {
-        return joinStreams(client, await this.#connect(remote, from), this.#options.clock);
+        return joinStreams(client, await this.#connect(remote), this.#options.clock);
       } catch (error) {
-        // The endpoint stays active, because it still serves local clients.
-        if (error instanceof NoRelaySourceError) {
-          this.#options.log.warn("closed the connection of a remote client", { error });
-          break;
-        }
         // If several connections fail at once, only the first failure is logged.
         if (remote.isActive) this.#tell("deactivated endpoint", remote, error);
         remote.isActive = false;
@@ -107,10 +89,10 @@ export class TcpGateway implements StreamAcceptor {
     client.destroy();
   }
 
-  async #connect({ endpoint: { host, port } }: Remote, from?: SourceChoice): Promise<ByteStream> {
-    // The system reads a wildcard as the connection's own source address, at which the member may not listen.
+  async #connect({ endpoint: { host, port } }: Remote): Promise<ByteStream> {
+    // Not every system can dial a wildcard address.
     const target = isWildcardHost(host) ? loopbackOf(host) : host;
-    const stream = await this.#options.network.connect({ host: target, port, from }, GATEWAY_CONNECT_MS);
+    const stream = await this.#options.network.connect({ host: target, port }, GATEWAY_CONNECT_MS);
     // Detect a dead member early, so that the client is disconnected and can connect to another one.
     stream.shortenKeepAlive?.();
     return stream;

@@ -9,7 +9,6 @@
  *    while.
  * 2. All data from one side reaches the other before the end-of-stream does. Neither side can make the gateway hold
  *    more than one read from a socket.
- * 3. No member takes a client on another machine for a local one.
  *
  * Read in this order: balancer, joined_streams, gateway.
  *
@@ -17,4 +16,4 @@
  */
 
 export type { ServiceEndpoint } from "./balancer.ts";
-export { NoRelaySourceError, TcpGateway, type TcpGatewayOptions } from "./gateway.ts";
+export { TcpGateway, type TcpGatewayOptions } from "./gateway.ts";

@@ -453,7 +453,7 @@ test("with TLS, too, a connection comes from the address that was asked for", as
       onStreamClosed() {},
     }, TLS_SERVER);
     const port = Number(server.address.split(":")[1]);
-    const stream = await network.connect({ host: "127.0.0.1", port, from: () => "127.0.0.9" }, 60_000, TLS_CLIENT);
+    const stream = await network.connect({ host: "127.0.0.1", port, from: "127.0.0.9" }, 60_000, TLS_CLIENT);
     expect(await from.promise).toStartWith("127.0.0.9:");
     stream.destroy();
     server.close();

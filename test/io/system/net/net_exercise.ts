@@ -53,7 +53,7 @@ console.log("Unix:", await ask({ path }, "four"));
 let from = "";
 const curious = { ...acceptor, admitsConnection: (address: string) => (from = address, true) };
 const asked = await network.listen({ host: "127.0.0.1", port: 0 }, curious);
-const answer = await ask({ host: "127.0.0.1", port: portOf(asked.address), from: () => "127.0.0.9" }, "five");
+const answer = await ask({ host: "127.0.0.1", port: portOf(asked.address), from: "127.0.0.9" }, "five");
 console.log("from an address:", answer, from.split(":")[0]);
 for (const server of [v4, v6, unix, asked]) server.close();
 console.log("refused:", await failure({ host: "127.0.0.1", port: portOf(v4.address) }));

@@ -1,10 +1,8 @@
 import { afterEach, expect, test } from "bun:test";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
-import { isLocalPeer, RELAYED_HOST } from "../../../../src/base/addresses.ts";
 import { systemClock, systemNetwork } from "../../../../src/io/system/mod.ts";
-import { NoRelaySourceError, TcpGateway, type TcpGatewayOptions } from "../../../../src/server/proxy/tcp/mod.ts";
-import { relaySource } from "../../../../src/cli/proxy/relay_source.ts";
+import { TcpGateway, type TcpGatewayOptions } from "../../../../src/server/proxy/tcp/mod.ts";
 import { freePorts } from "../../../harness/free_ports.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 
@@ -30,7 +28,6 @@ async function startGateway(ports: readonly number[], options: Partial<TcpGatewa
     endpoints: ports.map((port) => ({ host: "127.0.0.1", port, priority: 0, weight: 0 })),
     retryDelayMs: 60_000,
     connectionsMax: 100,
-    relaySource,
     random: Math.random,
     ...options,
   });
@@ -39,10 +36,10 @@ async function startGateway(ports: readonly number[], options: Partial<TcpGatewa
 }
 
 /** Sends `bytes` and the end, and returns all that comes back. */
-function exchange(port: number, bytes: Uint8Array | string, localAddress?: string): Promise<Buffer> {
+function exchange(port: number, bytes: Uint8Array | string): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const received: Buffer[] = [];
-    const socket = connect({ port, host: "127.0.0.1", localAddress, allowHalfOpen: true });
+    const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
     socket.on("data", (data) => received.push(Buffer.from(data)));
     socket.on("close", () => resolve(Buffer.concat(received)));
     socket.on("error", reject);
@@ -93,19 +90,8 @@ test("more connections than allowed are closed at once", async () => {
   first.destroy();
 });
 
-test.each(["127.0.0.1", "localhost", "0.0.0.0"])("a member at %s sees only a local client as local", async (host) => {
-  const member = await startMember((socket) => void socket.end(`${socket.remoteAddress}:${socket.remotePort}`));
+test.each(["127.0.0.1", "localhost", "0.0.0.0"])("a member is reached at %s", async (host) => {
+  const member = await startMember(echo);
   const { port } = await startGateway([], { endpoints: [{ host, port: member, priority: 0, weight: 0 }] });
-  expect(isLocalPeer(String(await exchange(port, "")))).toBe(true);
-  // A client that another gateway has relayed is remote, and needs no network interface.
-  expect(String(await exchange(port, "", RELAYED_HOST))).toStartWith(`${RELAYED_HOST}:`);
-});
-
-test("over IPv6 loopback, a remote client is relayed from another address of the machine, or not at all", () => {
-  const rest = { family: "IPv6", netmask: "", mac: "", internal: false, cidr: null } as const;
-  const unusable = [{ ...rest, address: "::1", scopeid: 0 }, { ...rest, address: "fe80::1", scopeid: 2 }];
-  const all = [...unusable, { ...rest, address: "fd00::1", scopeid: 0 }];
-  expect(relaySource("::1", () => ({ all }))).toBe("fd00::1");
-  expect(relaySource("fd00::2", () => ({ all }))).toBeUndefined();
-  expect(() => relaySource("::1", () => ({ unusable }))).toThrow(NoRelaySourceError);
+  expect(String(await exchange(port, "hello"))).toBe("hello");
 });
