@@ -11,6 +11,9 @@
  * begins below this member's commit index, and Raft would acknowledge that index unchecked. So such an append is
  * dropped, and the logs are compared again, until the leader has shown that it holds what this member has committed.
  *
+ * A peer without a connection is compared too, once a second. If its log has lost the entry that added this member, it
+ * refuses this member's streams, so there may never be a connection that shows the fork.
+ *
  * A snapshot replaces all data, so it brings its sender's failover log along, and is refused if that has forked. A
  * sender without one may be on either side of a fork, so its snapshot is refused while any peer has forked.
  *
@@ -79,6 +82,8 @@ export class ForkGuard {
   readonly #revisions = new Map<bigint, number>();
   /** The peers whose logs, when last seen, lacked entries that are known to be committed. */
   readonly #belowFloor = new Set<bigint>();
+  /** When the next probe of each unconnected peer is due. The time is Infinity while a probe is in progress. */
+  readonly #probeDueMs = new Map<bigint, number>();
   #hasLoggedFloor = false;
 
   constructor(parts: IntegrityParts, hasSameOrigin: (id: bigint) => boolean) {
@@ -113,7 +118,9 @@ export class ForkGuard {
   tick(): void {
     const { options: { transport }, peerIds, nowMs } = this.#parts;
     const ids = peerIds();
-    for (const id of [...this.#comparisons.keys(), ...this.#revisions.keys()]) if (!ids.includes(id)) this.#forget(id);
+    for (const id of [...this.#comparisons.keys(), ...this.#revisions.keys(), ...this.#probeDueMs.keys()]) {
+      if (!ids.includes(id)) this.#forget(id);
+    }
     const isStopped = this.#missedWitness() !== undefined;
     if (!isStopped) this.#belowFloor.clear();
     for (const id of ids) {
@@ -122,6 +129,7 @@ export class ForkGuard {
       const isInDoubt = this.isForked(id) || (connection !== undefined && (isStopped || isLeftToRaft(last)));
       const isDue = isInDoubt && nowMs() - (last?.beganMs ?? 0) >= FORKED_RETRY_MS;
       if (isDue || (connection !== undefined && connection !== last?.connection)) this.#beginComparison(id);
+      else if (connection === undefined && !isInDoubt) this.#probeIfDue(id);
     }
     const floor = isStopped ? this.#floorCondition() : undefined;
     if (floor && !this.#hasLoggedFloor) this.#parts.log.error("elections have stopped", { reason: sentenceOf(floor) });
@@ -279,6 +287,22 @@ export class ForkGuard {
     return comparison;
   }
 
+  /**
+   * Compares the log of an unconnected peer. Such a peer is usually down, so its silence is not recorded: that would let
+   * its first messages pass unchecked when it returns.
+   */
+  #probeIfDue(id: bigint): void {
+    const { tasks, nowMs } = this.#parts;
+    const dueMs = this.#probeDueMs.get(id);
+    if (dueMs === undefined) this.#probeDueMs.set(id, nowMs() + FORKED_RETRY_MS);
+    if (dueMs === undefined || nowMs() < dueMs) return;
+    this.#probeDueMs.set(id, Infinity);
+    tasks.run(async () => {
+      await this.#compare(id);
+      this.#probeDueMs.delete(id);
+    });
+  }
+
   /** Retries the comparison until `endMs`. Returns undefined if the peer has not responded by then. */
   async #compareUntil(id: bigint, endMs: number): Promise<Partial<OriginReport> | undefined> {
     const { tasks, nowMs } = this.#parts;
@@ -331,6 +355,7 @@ export class ForkGuard {
     this.#comparisons.delete(id);
     this.#revisions.delete(id);
     this.#belowFloor.delete(id);
+    this.#probeDueMs.delete(id);
     this.#parts.data.forkedPeers.delete(id);
   }
 }

@@ -92,6 +92,23 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
   await cluster.stopAll();
 });
 
+test.each(["before", "after"])("a fork %s its start is found by a member whose streams are refused", async (when) => {
+  const { cluster, a, b, intact } = await revertTwo();
+  const { network, clock } = cluster;
+  await start(cluster, a, b);
+  if (when === "before") await put(cluster, a, "other", "x");
+  await cluster.restart(intact);
+  // The reverted members treat it as one that was added after their disks were imaged: they only respond to requests.
+  const { id } = intact.running;
+  network.filter = ({ from, to }) => from !== id && to !== id;
+  network.withoutStreams.add(id);
+  await clock.advance(3000);
+  if (when === "after") await put(cluster, a, "other", "x");
+  await clock.advance(3000);
+  expect(intact.running.conditions.filter(({ code }) => code === "FORKED")).toHaveLength(2);
+  await cluster.stopAll();
+});
+
 test.each([
   ["repeats a term", true, 0],
   ["has a later term", false, 0],
