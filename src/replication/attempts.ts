@@ -14,7 +14,7 @@ export class Attempts<Proposal extends StagedProposal> {
    * repeated, because that could apply a write twice.
    */
   #skipped = 0;
-  /** Proposal attempts up to this number may never have reached the leader, so newer writes do not wait for them. */
+  /** Unfenced attempts up to this number may never have reached the leader, so newer writes do not wait for them. */
   #interrupted = 0;
   /**
    * The proposals that may have to be repeated, and that newer writes therefore wait for. The list is rebuilt when the
@@ -39,8 +39,8 @@ export class Attempts<Proposal extends StagedProposal> {
   }
 
   /** Removes a proposal from `windowSize`. Call it before the proposal's stage changes. */
-  end({ stage, attempt, data }: Proposal): void {
-    if (stage === "fenced" && attempt > this.#interrupted) this.windowSize -= data.length;
+  end({ stage, data }: Proposal): void {
+    if (stage === "fenced") this.windowSize -= data.length;
     assert(this.windowSize >= 0, "an attempt leaves the window once");
   }
 
@@ -53,10 +53,9 @@ export class Attempts<Proposal extends StagedProposal> {
     this.#skipped = this.#count;
   }
 
-  /** Records that messages to the leader may have been lost, and that no barrier can find out which. */
+  /** Records that messages to the leader may have been lost. No barrier can find the unfenced ones among them. */
   onInterrupted(): void {
     this.#interrupted = this.#count;
-    this.windowSize = 0;
   }
 
   /**
@@ -65,14 +64,6 @@ export class Attempts<Proposal extends StagedProposal> {
    */
   isLost({ stage, attempt }: Proposal): boolean {
     return stage === "fenced" && attempt > this.#skipped;
-  }
-
-  /**
-   * Whether an attempt was lost on the way to the leader, and a later one was applied. It is then not repeated after a
-   * failover, because that would reverse the order of the writes.
-   */
-  isOvertaken({ attempt }: Proposal): boolean {
-    return attempt <= this.#interrupted && attempt < this.#applied;
   }
 
   /** Whether new proposals must wait, so that they do not overtake an earlier one that may have to be repeated. */
@@ -91,8 +82,8 @@ export class Attempts<Proposal extends StagedProposal> {
     // If the leader no longer supports fencing, it has restarted as etcd. The attempt's term may be over then,
     // even if this member has not seen a later term yet.
     const mayBeLost = proposal.stage === "fenced" && (proposal.term < term || !isFenced);
-    const isOnItsWay = isWithRaft(proposal) && proposal.term === term &&
-      proposal.attempt > Math.max(this.#interrupted, this.#applied);
+    const isGivenUp = proposal.stage === "unfenced" && proposal.attempt <= this.#interrupted;
+    const isOnItsWay = isWithRaft(proposal) && proposal.term === term && proposal.attempt > this.#applied && !isGivenUp;
     return mayBeLost || (isOnItsWay && this.#isOutdated(proposal));
   }
 }

@@ -64,7 +64,6 @@ export class Barrier<Proposal extends StagedProposal> {
   review(nowMs: number, link: LeaderLink, proposals: readonly Proposal[], wasInterrupted: boolean): void {
     const { newBarrier, options: { tickMs, electionTicks } } = this.#parts;
     const timeoutMs = electionTicks * tickMs;
-    assert(link.checksEpochs, "a barrier proves nothing unless the leader checks epochs");
     // Newer writes have not waited while probing, so an interruption may have lost them too.
     if (this.#state === "idle" || (this.#state === "probing" && wasInterrupted)) {
       const inFlight = proposals.filter(({ stage, term }) => stage === "fenced" && term === link.term);
@@ -75,8 +74,9 @@ export class Barrier<Proposal extends StagedProposal> {
       this.#ids = [];
       this.#dueMs = nowMs;
     } else if (wasInterrupted) this.#dueMs = Math.min(this.#dueMs, this.#sentMs + tickMs);
-    // After an election, the new leader's first entry decides the fate of the suspects.
-    if (nowMs < this.#dueMs || link.term !== this.#fence.term) return;
+    // After an election, the new leader's first entry decides the fate of the suspects. A leader that no longer honors
+    // fences has restarted as etcd, so an election follows.
+    if (nowMs < this.#dueMs || link.term !== this.#fence.term || !link.isFenced) return;
     const { id, data } = newBarrier();
     if (!link.propose(data, this.#fence)) return;
     this.#ids.push(id);

@@ -80,9 +80,8 @@ export class Proposer {
     const { term } = raft;
     const isLeader = raft.role === "leader";
     const isFenced = isLeader || honorsFences(raft.leader);
-    const checksEpochs = isFenced && raft.leaderChecksEpochs;
     const windowSize = isLeader ? Infinity : FORWARD_WINDOW_SIZE;
-    return { term, isFenced, checksEpochs, windowSize, propose: this.#propose };
+    return { term, isFenced, isRemote: !isLeader, windowSize, propose: this.#propose };
   }
 
   /**

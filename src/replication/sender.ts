@@ -87,8 +87,8 @@ export abstract class Sender<Proposal extends StagedProposal> {
 
   /** Looks for attempts that may have been lost on the way to the leader. Call it before `drain` when it is due. */
   review(nowMs: number, link: LeaderLink): void {
-    if (link.checksEpochs) this.barrier.review(nowMs, link, this.pending.values(), this.wasInterrupted);
-    else if (this.wasInterrupted) this.#attempts.onInterrupted();
+    if (link.isRemote) this.barrier.review(nowMs, link, this.pending.values(), this.wasInterrupted);
+    if (this.wasInterrupted) this.#attempts.onInterrupted();
     this.wasInterrupted = false;
     this.#reviewMs = nowMs + this.#parts.options.tickMs / 2;
   }
@@ -97,7 +97,7 @@ export abstract class Sender<Proposal extends StagedProposal> {
   drain(nowMs: number, link: LeaderLink): void {
     if (this.barrier.holdsWrites) return;
     if (this.#attempts.mustWait(link.term, link.isFenced, this.version, this.pending) || this.#isWindowFull(link)) {
-      return link.checksEpochs ? undefined : this.#limitWait(nowMs);
+      return link.isFenced ? undefined : this.#limitWait(nowMs);
     }
     let areAllHeld = false;
     let arePassableHeld = false;
@@ -137,7 +137,7 @@ export abstract class Sender<Proposal extends StagedProposal> {
     this.appliedTerm = term;
     for (const proposal of this.pending.values()) {
       if (!isWithRaft(proposal) || proposal.term >= term) continue;
-      if (this.#attempts.isLost(proposal) && !this.#attempts.isOvertaken(proposal)) this.repeat(proposal);
+      if (this.#attempts.isLost(proposal)) this.repeat(proposal);
       else this.giveUp(proposal, "later term");
     }
   }
@@ -197,7 +197,7 @@ export abstract class Sender<Proposal extends StagedProposal> {
   }
 
   /**
-   * Limits how long the queue waits for earlier attempts if no barrier can find those that were dropped. After an
+   * Limits how long the queue waits for unfenced attempts, since no barrier can find those that were dropped. After an
    * election timeout, this member makes a linearizable read. If the read succeeds and the attempts have still not been
    * applied, the queue stops waiting for them. That gives up the order of writes, since such an attempt may still be
    * applied after a newer one.

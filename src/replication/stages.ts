@@ -39,10 +39,10 @@ export function isWithRaft({ stage }: StagedProposal): boolean {
 /** Sends proposals to the current leader, which may be this member. */
 export interface LeaderLink {
   readonly term: number;
-  /** Whether the leader guarantees to append a proposal only in `term`. */
+  /** Whether the leader guarantees to append a proposal only in `term`, and only if its epoch is current. */
   readonly isFenced: boolean;
-  /** Whether the leader is another member, and has confirmed in `term` that it checks the epochs of fences. */
-  readonly checksEpochs: boolean;
+  /** Whether the leader is another member, so that proposals can be lost on the way. */
+  readonly isRemote: boolean;
   /** Further proposals wait while this many bytes of fenced proposals are in flight. */
   readonly windowSize: number;
   /** Proposes an encoded entry to Raft. Returns false if Raft does not accept it now. */

@@ -70,15 +70,6 @@ function deliver(messages: readonly Message[]): void {
   for (const message of messages) cluster.network.endpoints.get(message.to)!.handler.receive(message);
 }
 
-/** Starts a term in which the heartbeats of the leader do not say that it checks epochs. */
-async function leadWithoutEpochs(): Promise<void> {
-  cluster.network.filter = (message) =>
-    message.type !== MessageType.HEARTBEAT || !!Object.assign(message, { index: 0 });
-  await moveLeader(leader, third);
-  await cluster.clock.advance(500);
-  [leader, third] = [third, leader];
-}
-
 /** Commits an entry so large that a Raft message holds only one of its size. */
 async function addLargeRole(root: ClusterClient, name: string) {
   await root.call(Auth.method.roleAdd, { name });
@@ -175,7 +166,19 @@ describe("while the leader stays in office", () => {
     expect(follower.running.raftTerm).toBe(raftTerm);
   });
 
-  test("a write that is lost before the new leader's first heartbeat is repeated too", async () => {
+  test("a connection that breaks while the leader seems to ignore fences holds back newer writes too", async () => {
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const lost = write("a");
+    await cluster.clock.advance(20);
+    release();
+    cluster.network.withoutFences.add(leader.running.id);
+    cluster.network.endpoints.get(follower.running.id)!.handler.reportUnreachable(leader.running.id);
+    await cluster.clock.advance(20);
+    cluster.network.withoutFences.delete(leader.running.id);
+    expect([await results(write("b"), lost), history()]).toEqual([["done", "done"], ["a", "b"]]);
+  });
+
+  test("a write that is lost before the new leader's first heartbeat is repeated in its order", async () => {
     const release = intercept(({ type }) => type === MessageType.HEARTBEAT);
     await moveLeader(leader, third);
     await results(write("a"));
@@ -184,7 +187,7 @@ describe("while the leader stays in office", () => {
     await cluster.clock.advance(20);
     cluster.network.heal();
     release();
-    expect([await results(write("c"), lost), history()]).toEqual([["done", "done"], ["a", "c", "b"]]);
+    expect([await results(write("c"), lost), history()]).toEqual([["done", "done"], ["a", "b", "c"]]);
   });
 
   test("slow commits bring barriers, but no write waits for those", async () => {
@@ -226,11 +229,10 @@ describe("while the leader stays in office", () => {
     expect([await cluster.wait(outcome), history()]).toMatchObject([{ error: "invalid_auth_token" }, []]);
   });
 
-  test("a leader that has not confirmed epochs gets no barrier and no second attempt", async () => {
-    await leadWithoutEpochs();
-    const { filter } = cluster.network;
+  test("a leader that ignores fences gets no barrier and no second attempt", async () => {
+    cluster.network.withoutFences.add(leader.running.id);
     let proposalCount = 0;
-    cluster.network.filter = (message) => message.type === PROPOSAL ? ++proposalCount < 0 : filter(message);
+    cluster.network.filter = (message) => message.type !== PROPOSAL || ++proposalCount < 0;
     expect([await results(write("a")), proposalCount]).toEqual([["14 etcdserver: request timed out"], 1]);
   });
 
@@ -413,35 +415,6 @@ describe("after a failover", () => {
     expect(await cluster.wait(outcome, 1000)).toMatchObject({ error: "no_space" });
     await untilEqual(cluster);
     expect(history()).toEqual(["a"]);
-  });
-
-  test("a write that was lost on the way to a leader without epochs is not applied behind a later one", async () => {
-    await leadWithoutEpochs();
-    cluster.network.cut(follower.running.id, leader.running.id);
-    const lost = write("a");
-    await cluster.clock.advance(20);
-    cluster.network.heal();
-    await cluster.clock.advance(20);
-    await results(write("b"));
-    await moveLeader(leader, third);
-    expect([await results(lost), history()]).toEqual([[UNKNOWN], ["b"]]);
-  });
-
-  test("a lost write is not applied behind a later one that was in flight when the connection broke again", async () => {
-    await leadWithoutEpochs();
-    cluster.network.cut(follower.running.id, leader.running.id);
-    const lost = write("a");
-    await cluster.clock.advance(20);
-    cluster.network.heal();
-    await cluster.clock.advance(20);
-    const release = intercept(({ to }) => to === follower.running.id);
-    const later = write("b");
-    await cluster.until(() => valueAt(leader, "b") !== undefined, 200);
-    cluster.network.endpoints.get(follower.running.id)!.handler.reportUnreachable(leader.running.id);
-    await cluster.clock.advance(5);
-    deliver(release().filter(({ type }) => type === APPEND));
-    await moveLeader(leader, third);
-    expect([await results(lost, later), history()]).toEqual([[UNKNOWN, "done"], ["b"]]);
   });
 });
 
@@ -638,7 +611,9 @@ test("a process that was paused for longer than the request timeout completes it
 
 test("large writes that a broken connection has lost hold back no others", async () => {
   cluster.network.cut(follower.running.id, leader.running.id);
-  for (let i = 0; i < 16; i++) void propose(ANONYMOUS, { key: utf8("large"), value: new Uint8Array(2 ** 20) });
+  // They name a missing lease, so that they use none of the quota when they are repeated.
+  const large = { key: utf8("large"), value: new Uint8Array(2 ** 20), lease: 1n };
+  for (let i = 0; i < 16; i++) void propose(ANONYMOUS, large);
   await cluster.clock.advance(20);
   cluster.network.heal();
   expect(await cluster.wait(propose(ANONYMOUS, { key: utf8("a") }), 500)).toMatchObject({ error: undefined });

@@ -27,7 +27,7 @@
 #define ADD(set, writes) set = set | (writes)
 #define REMOVE(set, writes) set = set & ~(writes)
 
-mtype = { CHECKS_EPOCHS, IGNORES_EPOCHS, IGNORES_FENCES }; // A leader: 0.8.0 or later, 0.7.0, or etcd and up to 0.6.0.
+mtype = { HONORS_FENCES, IGNORES_FENCES };                 // A leader: Keelson, or etcd.
 mtype = { SHORT_CHECK, LONG_CHECK, HELD_BACK };            // What a leader does with a proposal that arrives.
 mtype = { IDLE, PROBING, HOLDING };                        // `BarrierState`.
 
@@ -45,16 +45,15 @@ chan log = [CAPACITY] of { Message };         // The committed entries that the 
 // The sender's view of its leader.
 byte seenTerm = 1;
 mtype seenLeader;
-bool isFenced, isConfirmed, wasInterrupted;
+bool isFenced, wasInterrupted;
 // `isFenced` is what the last stream to or from that member has announced, and a term can begin without a new stream.
-#define HONORS_FENCES (seenLeader != IGNORES_FENCES)
+#define SUPPORT (seenLeader == HONORS_FENCES)
 
 // The sender's writes by `Stage`. A queued write that is not in `proposed` may also not have arrived yet.
 byte queued = ALL, fenced, unfenced, proposed;
-// `Attempts` compares the numbers of attempts. The model keeps the sets that those comparisons select: the attempts that
-// were in flight when a write was proposed, when entries were skipped, or when a connection broke and no barrier could
-// follow, and those that a later attempt has passed.
-byte attemptTerm[WRITES], attemptsBefore[WRITES], skipped, interrupted, passed;
+// `Attempts` compares the numbers of attempts. The model keeps the set that those comparisons select: the attempts that
+// were in flight when entries were skipped.
+byte attemptTerm[WRITES], skipped;
 // `Barrier`.
 mtype barrier = IDLE;
 byte runId, epoch = 1, barrierTerm, suspects;
@@ -84,7 +83,7 @@ inline takeEpoch() {
 #endif
 #ifndef WITHOUT_EPOCH
   if
-  :: leader == CHECKS_EPOCHS && m.term == term ->
+  :: leader == HONORS_FENCES && m.term == term ->
     isDropped = m.epoch < highestEpoch[slot];
     assert(!isDropped || m.runId < runId || m.epoch < epoch); // Only the sender voids its proposals.
     highestEpoch[slot] = (isDropped -> highestEpoch[slot] : m.epoch)
@@ -107,8 +106,6 @@ inline appendProposal() {
 
 inline receive(from) {
   link[from] ? m;
-  // Exception to property 3: an old connection delivers a write that no barrier has voided.
-  ADD(mayBeOvertaken, ONLY(m.content) & interrupted);
   // The member that led the fence's term may have restarted as a program that ignores fences.
   isDropped = leader == IGNORES_FENCES && m.term != 0;
 #ifdef WITHOUT_FENCED_ROUTE
@@ -130,7 +127,7 @@ inline receive(from) {
 }
 
 inline chooseLeader() {
-  if :: leader = CHECKS_EPOCHS :: leader = IGNORES_EPOCHS :: leader = IGNORES_FENCES fi
+  if :: leader = HONORS_FENCES :: leader = IGNORES_FENCES fi
 }
 
 inline startTerm() {
@@ -162,12 +159,6 @@ end: do
 
 // ---- The sender
 
-#ifndef WITHOUT_CONFIRMATION
-#define HAS_EPOCHS (isFenced && isConfirmed)
-#else
-#define HAS_EPOCHS isFenced
-#endif
-
 inline send(what) {
   m.content = what; m.term = (isFenced -> seenTerm : 0); m.runId = runId; m.epoch = epoch;
   link[0] ! m
@@ -196,7 +187,7 @@ inline changeRoute() {
 // A stream opens, and announces what the leader really supports (`PeerStatus.streamOpened`). No loss is reported. The
 // unfenced proposals so far may be in POSTs, so every later proposal may overtake them, even a barrier.
 inline learnSupport() {
-  isFenced = HONORS_FENCES;
+  isFenced = SUPPORT;
   chooseOldConnection();
   i = len(link[0]);
   do :: i > 0 -> i--; link[0] ? m; link[(m.term == 0 -> slot : 0)] ! m :: else -> break od;
@@ -213,20 +204,18 @@ inline chooseBefore(limit) {
 // Forgets the attempts in `chosen`. The barrier is idle once it has no suspect left.
 inline endAttempts() {
   REMOVE(fenced, chosen); REMOVE(unfenced, chosen); REMOVE(suspects, chosen);
-  REMOVE(skipped, chosen); REMOVE(interrupted, chosen); REMOVE(passed, chosen);
-  for (i : 0 .. WRITES - 1) {
-    if :: chosen & ONLY(i) -> attemptTerm[i] = 0; attemptsBefore[i] = 0 :: else -> REMOVE(attemptsBefore[i], chosen) fi
-  }
+  REMOVE(skipped, chosen);
+  for (i : 0 .. WRITES - 1) { attemptTerm[i] = (chosen & ONLY(i) -> 0 : attemptTerm[i]) }
   if :: suspects == 0 -> barrier = IDLE; barrierTerm = 0 :: else fi
 }
 
-// The attempts in `chosen` are unseen after a barrier or a later term. Repeats those that are known to be lost, unless
-// they are in `except`. The other fenced ones end with an unknown outcome, and unfenced ones stay in flight.
-inline repeatChosen(except) {
+// The attempts in `chosen` are unseen after a barrier or a later term. Repeats those that are known to be lost. The
+// other fenced ones end with an unknown outcome, and unfenced ones stay in flight.
+inline repeatChosen() {
 #ifndef WITHOUT_FENCED_ONLY
   chosen = chosen & fenced;
 #endif
-  lost = chosen & ~(except);
+  lost = chosen;
 #ifndef WITHOUT_SKIP_CHECK
   REMOVE(lost, skipped);
 #endif
@@ -254,7 +243,7 @@ inline drain(write) {
   if
   :: !mustWait ->
     send(write);
-    attemptTerm[write] = seenTerm; attemptsBefore[write] = fenced;
+    attemptTerm[write] = seenTerm;
     REMOVE(queued, ONLY(write)); ADD(proposed, ONLY(write));
     if
     :: isFenced -> ADD(fenced, ONLY(write))
@@ -273,7 +262,7 @@ inline raiseEpoch(next) {
 #ifdef WITHOUT_FENCED_SUSPECTS
     ADD(suspects, unfenced & ~chosen);
 #endif
-    if :: barrierCount < BARRIERS -> barrierCount++; send(BARRIER) :: else fi
+    if :: isFenced && barrierCount < BARRIERS -> barrierCount++; send(BARRIER) :: else fi
   :: else
   fi
 }
@@ -281,12 +270,11 @@ inline raiseEpoch(next) {
 // `Sender.review`, after a connection has broken.
 inline reviewInterruption() {
   if
-  :: !HAS_EPOCHS -> interrupted = fenced
-  :: HAS_EPOCHS && barrier == IDLE -> raiseEpoch(HOLDING)
+  :: barrier == IDLE -> raiseEpoch(HOLDING)
 #ifndef WITHOUT_SECOND_RAISE
-  :: HAS_EPOCHS && barrier == PROBING -> raiseEpoch(HOLDING)
+  :: barrier == PROBING -> raiseEpoch(HOLDING)
 #else
-  :: HAS_EPOCHS && barrier == PROBING -> barrier = HOLDING
+  :: barrier == PROBING -> barrier = HOLDING
 #endif
   :: else
   fi;
@@ -295,11 +283,7 @@ inline reviewInterruption() {
 
 inline onTermApplied(appliedTerm) {
   chooseBefore(appliedTerm);
-#ifndef WITHOUT_OVERTAKEN_CHECK
-  repeatChosen(interrupted & passed)
-#else
-  repeatChosen(0)
-#endif
+  repeatChosen()
 }
 
 inline onBarrierApplied() {
@@ -310,12 +294,10 @@ inline onBarrierApplied() {
 #ifndef WITHOUT_OWN_BARRIER
   chosen = (m.runId == runId && m.epoch == epoch -> chosen : 0);
 #endif
-  // Exception to property 3: newer writes have not waited for one that was lost before the leader confirmed epochs.
-  ADD(mayBeOvertaken, chosen & interrupted);
 #ifdef WITHOUT_FENCED_SUSPECTS
   ADD(fenced, chosen); REMOVE(unfenced, chosen);
 #endif
-  repeatChosen(0)
+  repeatChosen()
 }
 
 inline apply() {
@@ -323,7 +305,7 @@ inline apply() {
   :: ONLY(m.content) & (fenced | unfenced) ->
     chosen = ONLY(m.content);
     assert(acknowledged < chosen || (mayBeOvertaken & chosen)); // Property 3.
-    ADD(acknowledged, chosen); ADD(passed, attemptsBefore[m.content]);
+    ADD(acknowledged, chosen);
     endAttempts()
   :: m.content == BARRIER -> onBarrierApplied()
   :: else
@@ -343,10 +325,7 @@ inline takeEntry() {
 }
 
 inline hearOfTerm() {
-  seenTerm = term; seenLeader = leader; isFenced = HONORS_FENCES;
-#ifndef WITHOUT_CONFIRMATION_RESET
-  isConfirmed = false;
-#endif
+  seenTerm = term; seenLeader = leader; isFenced = SUPPORT;
 #ifdef WITHOUT_LATER_TERM_APPLIED
   onTermApplied(seenTerm);
 #endif
@@ -356,7 +335,7 @@ inline hearOfTerm() {
 // The callers of the old process get no response. The writes that were never proposed arrive at the new one.
 inline restart() {
   chosen = proposed; endAttempts(); REMOVE(queued, proposed);
-  runId++; epoch = 1; isConfirmed = false; wasInterrupted = false;
+  runId++; epoch = 1; wasInterrupted = false;
   replaceConnection()
 }
 
@@ -379,14 +358,13 @@ end: do
   od
 }
 
-#define MAY_SEND_BARRIER (!wasInterrupted && HAS_EPOCHS && barrierCount < BARRIERS)
+#define MAY_SEND_BARRIER (!wasInterrupted && isFenced && barrierCount < BARRIERS)
 
 proctype Sender() {
 end: do
   :: d_step { seenTerm < term -> hearOfTerm() }
-  :: d_step { seenLeader == CHECKS_EPOCHS && !isConfirmed -> isConfirmed = true } // A heartbeat arrives.
   :: d_step { wasInterrupted -> reviewInterruption() }
-  :: d_step { MAY_SEND_BARRIER && barrier == IDLE -> raiseEpoch(PROBING) } // An attempt has stayed unseen for long.
+  :: d_step { !wasInterrupted && barrierCount < BARRIERS && barrier == IDLE -> raiseEpoch(PROBING) } // An attempt has stayed unseen for long.
   :: d_step { MAY_SEND_BARRIER && barrierTerm == seenTerm -> barrierCount++; send(BARRIER) } // So has the barrier.
   :: atomic {
       if
@@ -399,8 +377,8 @@ end: do
   :: d_step { FAULT(true); changeRoute() }
   // The sender has had no stream with the leader yet, the last one was with another program on that member, or the
   // former leader is now another program.
-  :: d_step { FAULT(isFenced == HONORS_FENCES); isFenced = !isFenced }
-  :: d_step { isFenced != HONORS_FENCES -> learnSupport() }
+  :: d_step { FAULT(isFenced == SUPPORT); isFenced = !isFenced }
+  :: d_step { isFenced != SUPPORT -> learnSupport() }
   :: d_step { FAULT(true); restart() }
   od
 }
@@ -409,7 +387,7 @@ init {
   byte n;
   atomic {
     chooseLeader();
-    seenLeader = leader; isFenced = HONORS_FENCES;
+    seenLeader = leader; isFenced = SUPPORT;
     run Leader(); run Sender();
     for (n : 0 .. WRITES - 1) { run Write(n) }
     for (n : 0 .. LINKS - 1) { run Connection(n) }

@@ -13,7 +13,7 @@ function setUp(seed = 1) {
   const proposal = { stage: "fenced", term: 2, attempt: 1, attemptMs: 0 } as StagedProposal;
   const propose: LeaderLink["propose"] = (data, fence) => sent.push({ id: data[0], epoch: fence!.epoch }) > 0;
   const review = (nowMs: number, wasInterrupted = false, term = 2) => {
-    barrier.review(nowMs, { term, checksEpochs: true, propose } as LeaderLink, [proposal], wasInterrupted);
+    barrier.review(nowMs, { term, isFenced: true, propose } as LeaderLink, [proposal], wasInterrupted);
     return sent.length;
   };
   return { barrier, proposal, sent, review };

@@ -24,10 +24,7 @@ export function onHeartbeat(state: State, message: Message): void {
   state.followCommit(message.commit);
   const response = newMessage(MessageType.HEARTBEAT_RESPONSE, message.from);
   response.context = message.context;
-  if (message.index > 0 && state.settings.usesReceipts) {
-    state.leaderChecksEpochs = true;
-    response.index = state.received;
-  }
+  if (message.index > 0 && state.settings.usesReceipts) response.index = state.received;
   state.send(response);
 }
 

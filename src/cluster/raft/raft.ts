@@ -74,10 +74,6 @@ export class Raft {
   get leader(): bigint {
     return this.#state.leader;
   }
-  /** Whether another member leads this term, and has confirmed that it checks the epochs of fenced proposals. */
-  get leaderChecksEpochs(): boolean {
-    return this.#state.leaderChecksEpochs;
-  }
   get role(): Role {
     return this.#state.role;
   }

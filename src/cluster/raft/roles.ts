@@ -50,7 +50,6 @@ function startTerm(state: State, term: number): void {
     state.term = term;
     state.vote = NO_MEMBER;
     state.received = 0;
-    state.leaderChecksEpochs = false;
     state.epochs.clear();
   }
   state.leader = NO_MEMBER;

@@ -35,8 +35,6 @@ export class State {
   leader = NO_MEMBER;
   /** The log is known to match that of the leader of `term` up to here, although it may not be durable yet. */
   received = 0;
-  /** Whether the leader of `term` has confirmed that it checks the epochs of fenced proposals. */
-  leaderChecksEpochs = false;
 
   readonly storage: StorageProgress;
   readonly apply: ApplyProgress;

@@ -459,15 +459,6 @@ describe("a fenced proposal", () => {
     expect([forward(8, 1), release(8, 3), forward(8, 2), forward(7, 1)]).toEqual([true, true, false, false]);
   });
 
-  test("can be voided only after the leader of this term has said that it checks epochs", () => {
-    const raft = member([2], { usesReceipts: true });
-    const checksAfter = (
-      term: number,
-      index: number,
-    ) => (raft.step(message(MessageType.HEARTBEAT, 2n, term, { index })), raft.leaderChecksEpochs);
-    expect([checksAfter(2, 0), checksAfter(2, FIRST), checksAfter(3, 0)]).toEqual([false, true, false]);
-  });
-
   test("is not made in another term", () => {
     expect(follower().propose(utf8("put"), EntryType.NORMAL, { term: 1, run: 7, epoch: 1 })).toBe(false);
   });

@@ -1,4 +1,4 @@
-import { type LeaderLink, Sender } from "../../../src/replication/mod.ts";
+import { Sender } from "../../../src/replication/mod.ts";
 import { expectThat } from "./checker.ts";
 import { type Context, ELECTION_TICKS, TICK_MS } from "./setup.ts";
 import { type Content, encode, Kind, type Write } from "./writes.ts";
@@ -40,7 +40,7 @@ export class Clients extends Sender<Write> {
     const id = writes.nextNumber();
     // Some entries are longer than a sector, so that a power failure can tear a write between two of them.
     const data = encode({ kind, number: id, member: this.#member, id, version }, random.chance(0.1) ? 600 : 0);
-    const attempt = { stage: "queued", term: 0, attempt: 0, attemptMs: 0, wasInterrupted: false } as const;
+    const attempt = { stage: "queued", term: 0, attempt: 0, attemptMs: 0 } as const;
     // A leader with this limit, which production does not set, drops proposals silently.
     if (setup.raft.uncommittedSizeMax !== Infinity) writes.allowOvertaking(id);
     story.tell(() => `member ${this.#member} accepts write ${id} of kind ${kind}`);
@@ -52,7 +52,7 @@ export class Clients extends Sender<Write> {
     const { writes, coverage, story } = this.#context;
     const write = this.pending.get(content.id);
     story.tell(() => `member ${this.#member} applies ${index}: ${JSON.stringify(content)}`);
-    if (write?.stage === "unfenced" || write?.wasInterrupted) writes.allowOvertaking(write.number);
+    if (write?.stage === "unfenced") writes.allowOvertaking(write.number);
     this.#isAtBarrier = true;
     this.onApplied(content.id);
     this.#isAtBarrier = false;
@@ -86,16 +86,9 @@ export class Clients extends Sender<Write> {
     expectThat(left === undefined, () => `write ${left!.number} is undecided although term ${term} is applied`);
   }
 
-  override review(nowMs: number, link: LeaderLink): void {
-    if (this.wasInterrupted && !link.checksEpochs) this.#noteInterruption();
-    super.review(nowMs, link);
-  }
-
   protected override repeat(write: Write): void {
-    const { writes, coverage, story } = this.#context;
+    const { coverage, story } = this.#context;
     const proof = write.stage === "applied" ? "a refusal" : this.#isAtBarrier ? "a barrier" : "a later term";
-    if (proof === "a barrier" && write.wasInterrupted) writes.allowOvertaking(write.number);
-    write.wasInterrupted = false;
     coverage.count(`writes repeated after ${proof}`);
     story.tell(() => `member ${this.#member} repeats write ${write.number} after ${proof}`);
     super.repeat(write);
@@ -132,14 +125,7 @@ export class Clients extends Sender<Write> {
     const { nowMs } = this.#context.scheduler;
     if (nowMs - this.#readMs < TICK_MS) return;
     this.#readMs = nowMs;
-    this.#read(() => {
-      this.#noteInterruption();
-      onSuccess();
-    });
-  }
-
-  #noteInterruption(): void {
-    for (const write of this.#inFlight()) write.wasInterrupted = true;
+    this.#read(onSuccess);
   }
 
   #inFlight(): Write[] {

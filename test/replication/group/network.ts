@@ -94,8 +94,7 @@ export class Network {
       for (const entry of message.entries) writes.allowOvertaking(contentOf(entry)!.number);
       return false;
     }
-    const ignoresEpoch = message.type === MessageType.PROPOSAL && receiver.program === "0.7.0";
-    receiver.receive(ignoresEpoch ? { ...message, index: 0, logTerm: 0 } : message);
+    receiver.receive(message);
     return true;
   }
 

@@ -24,8 +24,6 @@ export interface Write extends StagedProposal {
   readonly number: number;
   readonly sinceMs: number;
   version: number;
-  /** Whether its present attempt was in flight when messages were lost, and no barrier could look for it. */
-  wasInterrupted: boolean;
 }
 
 export function encode({ kind, number, member, id, version }: Content, paddingSize = 0): Uint8Array {

@@ -123,7 +123,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "this.#parts.keyspace.auth.requesterOf(source.requester.username)",
   ],
   // The rules by which a write that was lost on the way to its leader is repeated.
-  ["send-no-barrier", "proposer", "isFenced && raft.leaderChecksEpochs", "false"],
+  ["send-no-barrier", "proposer", "isRemote: !isLeader", "isRemote: false"],
   ["repeat-an-overtaken-write", "raft_messages", "sender.onInterrupted();", ";"],
   ["send-no-epoch", "raft/proposal", "message.logTerm = fence.epoch;", ""],
   ["send-no-run", "raft/proposal", "message.index = fence.run;", ""],

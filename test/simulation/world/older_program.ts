@@ -11,7 +11,7 @@ import { HandlerGate } from "../../../src/cluster/peer/handler_gate.ts";
 import { HttpClient } from "../../../src/cluster/peer/http/mod.ts";
 import { PeerTransport } from "../../../src/cluster/peer/mod.ts";
 import { Routes } from "../../../src/cluster/peer/routes.ts";
-import { type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.ts";
+import { type Message, MessageType } from "../../../src/cluster/raft/mod.ts";
 import type { HttpField } from "../../../src/io/net.ts";
 import type { World } from "./world.ts";
 
@@ -40,12 +40,6 @@ export function wrapOlderPrograms(current: () => World | undefined): void {
   PeerTransport.prototype.supportsFencesAndLogouts = function (this: PeerTransport, id) {
     return !isEtcd() && supportsFencesAndLogouts.call(this, id);
   };
-  const leaderChecksEpochs = Object.getOwnPropertyDescriptor(Raft.prototype, "leaderChecksEpochs")!.get!;
-  Object.defineProperty(Raft.prototype, "leaderChecksEpochs", {
-    get(this: Raft): boolean {
-      return !isEtcd() && leaderChecksEpochs.call(this);
-    },
-  });
   const { request } = HttpClient.prototype;
   HttpClient.prototype.request = function (this: HttpClient, to, sent, listener) {
     return request.call(this, to, isEtcd() ? { ...sent, headers: withoutFence(sent.headers) } : sent, listener);

@@ -34,7 +34,7 @@ test("proposals that have timed out leave the queue, also while there is no lead
   proposals.drain(TIMEOUT_MS + 1, {
     term: 1,
     isFenced: true,
-    checksEpochs: false,
+    isRemote: false,
     windowSize: Infinity,
     propose: (data) => sizes.push(data.length) > 0,
   });
@@ -61,7 +61,7 @@ test("a proposal that grows when its caller is identified again leaves no bytes 
   proposals.drain(0, {
     term: 1,
     isFenced: true,
-    checksEpochs: false,
+    isRemote: false,
     windowSize: Infinity,
     propose: (data) => sizes.push(data.length) > 0,
   });
