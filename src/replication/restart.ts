@@ -17,7 +17,7 @@
  *     `--force-new-cluster` drops the entries beyond the stored index, so it can keep fewer than etcd would.
  *  2. A membership change begins a write, behind the commit index of the earlier ones (`piecesOf`). So a program
  *     that takes over the directory, and does not raise the commit index, keeps C too. etcd's own WAL can lose that
- *     index in a torn write, and that of 0.10.0 in any crash. Item 1 covers both.
+ *     index in a torn write, which item 1 covers.
  *  3. The commit index of an applied membership change is durable (`CommittedEntries`), so the configuration never
  *     goes back. etcd's can.
  *  4. The WAL can lack entries that the member has applied, and has reported to clients. They were committed, so a
@@ -46,9 +46,11 @@
  *     continues the torn one can store an index among them, and Raft then raises it to the last of them.
  * 12. `--force-new-cluster` stores its removals and their commit index atomically (`Wal.appendAtomically`). No leader
  *     appended them, so without that index, item 1 would wrongly take them as proof of each other. etcd's can be torn:
- *     finish a forced start that etcd or Keelson 0.10.0 began, with the flag.
+ *     finish a forced start that etcd began, with the flag.
  * 13. A write that shortens the log begins a segment, atomically, so a crash leaves the old tail or the whole write. etcd
  *     would otherwise take the replaced tail for valid after a snapshot record at the new end, which a stop may write.
+ *     On a full disk that write begins no segment. Keelson's reader is right either way, but etcd can then misread the
+ *     WAL if it takes over the directory at that point.
  */
 import type { OpenedWal, WalSnapshot } from "../storage/wal/mod.ts";
 

@@ -46,6 +46,7 @@ test.each([
   ["CHANGE_BEGINS_WRITE", /gets the change \d+ before it commits/],
   ["CHANGE_WAIT", /applies the change at \d+, but its WAL commits/],
   ["INSTALLED_OFFER", /offers no snapshot/],
+  ["LAST_VOTER", /does not come to rest/],
 ])("without the rule %s, a seed fails", async (rule, failure) => {
   const { stdout } = await run("--without", rule, "--seeds", `${SEED_COUNT}`);
   expect(stdout).toMatch(failure);

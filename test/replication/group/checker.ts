@@ -1,5 +1,5 @@
 import { equalBytes } from "../../../src/base/bytes.ts";
-import type { Entry, Raft } from "../../../src/cluster/raft/mod.ts";
+import { ConfChangeType, decodeConfChange, type Entry, EntryType, type Raft } from "../../../src/cluster/raft/mod.ts";
 import { FIRST_INDEX } from "./setup.ts";
 
 interface Committed {
@@ -15,6 +15,7 @@ export class Checker {
   readonly #entries = new Map<string, { readonly entry: Entry; readonly previousTerm: number }>();
   /** The committed entries after FIRST_INDEX. */
   readonly #committed: Committed[] = [];
+  readonly #removalIndexes = new Map<bigint, number>();
 
   /** The greatest index that any leader has committed. */
   get lastCommitted(): number {
@@ -23,6 +24,11 @@ export class Checker {
 
   committedAt(index: number): Entry | undefined {
     return this.#committed[index - FIRST_INDEX - 1]?.entry;
+  }
+
+  /** The index of the last committed entry that removes this member, or Infinity. */
+  removalIndexOf(id: bigint): number {
+    return this.#removalIndexes.get(id) ?? Infinity;
   }
 
   /** The term of the entry before this one, in every log that has it. */
@@ -62,6 +68,9 @@ export class Checker {
     }
     expectThat(index === this.lastCommitted + 1, () => `${index} is committed before ${this.lastCommitted + 1}`);
     this.#committed.push({ entry, term });
+    for (const { type, memberId } of entry.type === EntryType.NORMAL ? [] : decodeConfChange(entry).changes) {
+      if (type === ConfChangeType.REMOVE_NODE) this.#removalIndexes.set(memberId, index);
+    }
     return true;
   }
 

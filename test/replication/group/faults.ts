@@ -148,15 +148,34 @@ function isolate({ machines, network }: Group, ids: readonly bigint[], ms: numbe
   }
 }
 
-function changeMembership({ random, machines, setup }: Group, leader: Process): void {
-  const { progress, confState } = leader.raft;
+/** The others do not learn that the leader's removal is committed, and its log becomes longer than theirs. */
+export function hideRemoval(group: Group, id: bigint): void {
+  isolate(group, [id], group.random.between(1000, 2500));
+  group.scheduler.after(0, () => input(group.processOf(id), ({ clients }) => clients.write(Kind.PLAIN)));
+}
+
+function changeMembership(group: Group, leader: Process): void {
+  const change = group.setup.membership === "shrinking" ? drawSingleChange(group, leader) : drawChange(group, leader);
+  if (change === undefined) return;
+  // The application must refuse a change that cannot be applied.
+  if (changeConfiguration(leader.raft.confState, change).error === undefined) proposeChange(leader, change);
+}
+
+/** Most changes remove a member, and most of those the leader itself. */
+function drawSingleChange({ random, machines, checker }: Group, leader: Process): ConfChangeV2 | undefined {
+  const memberId = random.chance(0.5) ? leader.id : random.pick(machines).id;
+  if (checker.removalIndexOf(memberId) < Infinity) return undefined;
+  const isMember = leader.raft.progress.slotOf(memberId) >= 0;
+  const type = isMember ? ConfChangeType.REMOVE_NODE : ConfChangeType.ADD_NODE;
+  return { transition: ConfChangeTransition.AUTO, changes: [{ type, memberId }] };
+}
+
+function drawChange({ random, machines, setup }: Group, { raft: { progress } }: Process): ConfChangeV2 {
   const changes = Array.from({ length: random.within(1, 3) }, () => {
     const { id } = random.pick(machines);
-    const keepsVoter = !setup.mayLoseVoters && progress.isVoter(id);
+    const keepsVoter = setup.membership === "growing" && progress.isVoter(id);
     return { type: keepsVoter ? ConfChangeType.ADD_NODE : random.pick(CHANGES), memberId: id };
   });
   const transition = random.pick(Object.values(ConfChangeTransition));
-  const change = progress.isJoint ? LEAVE_JOINT : { transition, changes };
-  // The application must refuse a change that cannot be applied.
-  if (changeConfiguration(confState, change).error === undefined) proposeChange(leader, change);
+  return progress.isJoint ? LEAVE_JOINT : { transition, changes };
 }

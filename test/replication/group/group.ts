@@ -25,6 +25,7 @@ export class Group implements Context {
   /** Faults that chance would seldom time well begin at these moments. */
   onElected: (id: bigint) => void = () => {};
   onReplacing: (id: bigint) => void = () => {};
+  onRemovingItself: (id: bigint) => void = () => {};
   /** Each is called after every WAL write, until it returns true. */
   readonly writeWatchers = new Set<(process: Process) => boolean>();
   readonly #processes = new Map<bigint, Process>();
@@ -126,6 +127,7 @@ export class Group implements Context {
     onHoldingBack: () => this.processes.forEach(({ clients }) => clients.allowOvertaking()),
     onElected: (id) => this.onElected(id),
     onReplacing: (id) => this.onReplacing(id),
+    onRemovingItself: (id) => this.onRemovingItself(id),
     onWritten: (process) => {
       for (const watcher of this.writeWatchers) if (watcher(process)) this.writeWatchers.delete(watcher);
     },

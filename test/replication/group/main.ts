@@ -7,7 +7,7 @@
  * npx bun test/replication/group/main.ts --removals [--seeds N]        each removal must fail one of N (3000) seeds
  *
  * Up to six processes run `src/replication` with the real Raft, and the real WAL on a simulated disk. Only the state
- * machine, its database and the network are stand-ins. Each process plays Keelson, an earlier release or etcd. Disks
+ * machine, its database and the network are stand-ins. Each process plays Keelson or etcd. Disks
  * stall, power fails, old connections deliver late, and leaders and members change.
  *
  * The checks are those of the models in test/models and of Raft's paper. `stored_log.ts` judges each call of the WAL as

@@ -1,6 +1,7 @@
 import {
   type Entry,
   EntryType,
+  MessageType,
   Raft,
   type RaftOptions,
   type Ready,
@@ -13,6 +14,8 @@ import type { StoredLog } from "./stored_log.ts";
 export interface Observers {
   readonly storedOf: (id: bigint) => StoredLog | undefined;
   readonly onElected: (id: bigint) => void;
+  /** Called when a leader has committed its own removal, before it tells its followers. */
+  readonly onRemovingItself: (id: bigint) => void;
 }
 
 /** The real Raft, which is checked after each input that can elect it or commit an entry. */
@@ -38,7 +41,11 @@ export class ObservedRaft extends Raft {
   }
 
   override step(...input: Parameters<Raft["step"]>) {
+    const [{ type, from, index, logTerm }] = input;
+    const { vote } = this.hardState;
     const outcome = super.step(...input);
+    const hasVoted = type === MessageType.VOTE && vote !== from && this.hardState.vote === from;
+    if (hasVoted && !this.log.isUpToDate(index, logTerm)) this.#context.coverage.count("votes for the last voter");
     this.observe();
     return outcome;
   }
@@ -101,6 +108,7 @@ export class ObservedRaft extends Raft {
       if (!checker.onCommit(this, log.entry(index))) continue;
       this.#checkQuorumHas(log.entry(index));
       writes.onCommitted(log.entry(index));
+      if (checker.removalIndexOf(id) === index) this.#observers.onRemovingItself(id);
     }
     this.#commit = commitIndex;
     expectThat(durableIndex === 0 || durableIndex >= log.offset, () => `member ${id} forgets entries before its WAL`);

@@ -27,7 +27,7 @@ import { type Context, type Program, TICK_MS } from "./setup.ts";
 import type { Opened } from "./stored_log.ts";
 import { contentOf } from "./writes.ts";
 
-const EXTENSIONS = { "keelson": RAFT_EXTENSIONS, "0.10.0": RAFT_EXTENSIONS, "0.7.0": {}, "etcd": {} };
+const EXTENSIONS = { "keelson": RAFT_EXTENSIONS, "etcd": {} };
 
 export interface Surroundings extends Observers {
   readonly send: (from: Process, message: Message) => void;
@@ -147,6 +147,12 @@ export class Process {
     this.wake();
   }
 
+  /** Whether this process has applied the removal of a member that never returns. */
+  knowsRemovalOf(id: bigint): boolean {
+    const { setup, checker } = this.#context;
+    return setup.membership === "shrinking" && checker.removalIndexOf(id) <= this.replica.appliedIndex;
+  }
+
   read(onSuccess?: () => void): void {
     const number = this.#context.writes.nextNumber();
     this.#reads.set(number, { committed: this.#context.checker.lastCommitted, onSuccess });
@@ -251,6 +257,7 @@ export class Process {
     this.replica.applied = state;
     this.replica.appliedIndex = state.index;
     this.clients.version = this.#context.writes.versionAt(state.index);
+    if (this.knowsRemovalOf(this.id)) this.raft.reportRemoved();
   }
 
   async #writeDatabase({ value }: Pick<Durable<Snapshot>, "value">): Promise<void> {

@@ -85,6 +85,8 @@ export const REMOVALS: Readonly<Record<string, readonly Change[]>> = {
 /** The same changes for Raft's own rules, and for the steps that have no name in that document. */
 export const OTHER_REMOVALS: Readonly<Record<string, readonly Change[]>> = {
   CAMPAIGN_AFTER_CHANGE: [[`${RAFT}/election.ts`, "if (hasUnappliedConfChange(state)) return;", ""]],
+  LAST_VOTER: [[`${RAFT}/election.ts`, " || isLastVoter(state, from)", ""]],
+  LAST_VOTER_ALONE: [[`${RAFT}/election.ts`, " && tracker.isSingleton", ""]],
   ONE_CHANGE: [[PROPOSAL, "if (state.pendingConfIndex > state.apply.applied) return true;", ""]],
   INHERITED_CHANGE: [[`${RAFT}/roles.ts`, "state.pendingConfIndex = state.log.lastIndex;", ""]],
   READ_AFTER_COMMIT: [[

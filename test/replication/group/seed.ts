@@ -6,6 +6,7 @@ import {
   end,
   FAULTS,
   hasWrittenSeries,
+  hideRemoval,
   LEAVE_JOINT,
   proposeChange,
   restartInPartition,
@@ -24,7 +25,10 @@ export function runSeed(seed: number, tellsStory: boolean): { group: Group; fail
   try {
     disturb(group);
     const members = heal(group);
-    expectThat(members !== undefined || group.setup.mayLoseVoters, () => "the group does not come to rest");
+    expectThat(
+      members !== undefined || group.setup.membership === "arbitrary",
+      () => "the group does not come to rest",
+    );
     if (members !== undefined) checkService(group, members);
     return { group };
   } catch (error) {
@@ -80,6 +84,10 @@ function disturb(group: Group): void {
     const machine = group.machineOf(id);
     scheduler.after(random.between(0, 2 * machine.latencyMs), () => end(group, machine, random.pick([0, 1000])));
   };
+  if (setup.membership === "shrinking") {
+    repeat(1500, () => cause("the membership changes"));
+    group.onRemovingItself = (id) => void (scheduler.nowMs < endMs && random.chance(0.7) && hideRemoval(group, id));
+  }
   const seriesChance = random.pick([0, 0.5, 0.5]);
   group.writeWatchers.add((process) => {
     if (scheduler.nowMs >= endMs) return true;
@@ -96,8 +104,8 @@ function disturb(group: Group): void {
  * Ends all faults, and pauses the processes that are no members. Returns the members once they follow one leader and
  * have applied its whole log.
  *
- * That is certain only in a group that never lost a voter. Those that remain may not know yet that the change is
- * committed, and need the vote of one that knows it, holds more, and can therefore neither give it nor lead.
+ * That is not certain after arbitrary changes. The voters that remain may not know yet that a change is committed, and
+ * need the vote of a former voter that knows it, holds more, and can therefore neither give it nor lead.
  */
 function heal(group: Group): Process[] | undefined {
   group.network.heal();
@@ -105,10 +113,10 @@ function heal(group: Group): Process[] | undefined {
   for (let ms = 0, calmTicks = 0; ms < HEALING_MS_MAX; ms += TICK_MS) {
     const { leader, processes } = group;
     const raft = leader?.raft;
-    for (const process of processes) process.isPaused = raft !== undefined && raft.progress.slotOf(process.id) < 0;
-    const members = processes.filter(({ isPaused }) => !isPaused);
+    for (const process of processes) process.isPaused = hasLeft(group, process);
+    const members = processes.filter(({ id }) => raft !== undefined && raft.progress.slotOf(id) >= 0);
     if (raft?.progress.isJoint) proposeChange(leader!, LEAVE_JOINT);
-    const isCalm = raft !== undefined && !leader!.isPaused && !raft.progress.isJoint &&
+    const isCalm = raft !== undefined && members.includes(leader!) && !raft.progress.isJoint &&
       processes.length === group.machines.length &&
       members.every((one) =>
         one.replica.appliedIndex === raft.log.lastIndex && one.raft.leader === raft.id && one.clients.pendingCount === 0
@@ -118,6 +126,12 @@ function heal(group: Group): Process[] | undefined {
     group.run(TICK_MS);
   }
   return undefined;
+}
+
+/** A removed member of a real cluster runs until a remaining member has confirmed its removal. */
+function hasLeft({ setup, leader, processes, checker }: Group, { id }: Process): boolean {
+  if (setup.membership !== "shrinking") return leader !== undefined && leader.raft.progress.slotOf(id) < 0;
+  return processes.some((other) => checker.removalIndexOf(other.id) === Infinity && other.knowsRemovalOf(id));
 }
 
 /** Without faults, a write needs no second attempt, and an idle member makes its commit index durable. */

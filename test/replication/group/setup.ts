@@ -14,20 +14,25 @@ export const ELECTION_TICKS = 5;
 export const FIRST_INDEX = 10;
 
 /**
- * What a process plays. Only "keelson" begins a WAL write at each membership change, so the others leave WALs with
- * several changes beyond the commit index. All use Keelson's rule at a start, without which such a WAL elects two
- * leaders. "0.7.0" honors fences, but ignores epochs and has no receipts. "etcd" ignores fences too, and
- * applies only durable entries.
+ * What a process plays. "etcd" ignores fences, has no receipts, and applies only durable entries. It also begins no WAL
+ * write at a membership change, so it leaves WALs with several changes beyond the commit index. Both use Keelson's rule
+ * at a start, without which such a WAL elects two leaders.
  */
-export type Program = "keelson" | "0.10.0" | "0.7.0" | "etcd";
+export type Program = "keelson" | "etcd";
+
+/**
+ * - "growing": no voter is removed or made a learner.
+ * - "shrinking": as in a real cluster, each change concerns one member, and a removed member never returns.
+ * - "arbitrary": any change that Raft accepts. Such a group may never come to rest.
+ */
+export type Membership = "growing" | "shrinking" | "arbitrary";
 
 export interface Setup {
   readonly voterCount: number;
   readonly machineCount: number;
   /** Each start of a process draws one of these. */
   readonly programs: readonly Program[];
-  /** Whether voters may be removed or made learners. */
-  readonly mayLoseVoters: boolean;
+  readonly membership: Membership;
   /** Whether membership changes, elections and reads are frequent, as Raft's own rules need it. */
   readonly isUnstable: boolean;
   /** The chance that a message is lost, and that it is doubled or overtaken. Proposals and snapshots are spared. */
@@ -60,13 +65,13 @@ export function drawSetup(random: Random): Setup {
     programs: random.pick<Program[]>([
       ["keelson"],
       ["keelson"],
-      ["keelson", "0.10.0"],
-      ["keelson", "0.7.0"],
+      ["keelson"],
+      ["keelson", "keelson", "etcd"],
       ["keelson", "etcd"],
-      ["keelson", "0.7.0", "etcd"],
+      ["keelson", "etcd"],
       random.chance(0.5) ? ["etcd"] : ["keelson"],
     ]),
-    mayLoseVoters: random.chance(0.5),
+    membership: random.pick<Membership>(["growing", "growing", "shrinking", "arbitrary", "arbitrary"]),
     isUnstable: random.chance(0.25),
     disorder: random.pick([0, 0, 0.03]),
     writeIntervalMs: random.pick([15, 40, 150]),
