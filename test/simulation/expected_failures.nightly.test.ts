@@ -8,10 +8,9 @@ import { EXPECTED_FAILURES, expectedFailuresIn } from "./expected_failures.ts";
 import { runInProcesses } from "./workers.ts";
 
 for (const [title, { example }] of Object.entries(EXPECTED_FAILURES)) {
-  const { kind, seed, features = Object.keys(FEATURES) as Feature[] } = example;
-  test(`seed ${seed} of ${kind} still meets the known limit "${title}"`, async () => {
-    const world = kind === "members" ? { kind } : { kind, features };
-    const [{ coverage }] = await Array.fromAsync(runInProcesses(world, [seed], 1));
+  const { seed, features = Object.keys(FEATURES) as Feature[] } = example;
+  test(`seed ${seed} of deployments still meets the known limit "${title}"`, async () => {
+    const [{ coverage }] = await Array.fromAsync(runInProcesses({ kind: "deployments", features }, [seed], 1));
     expect(expectedFailuresIn(coverage)).toContain(title);
   }, 600_000);
 }

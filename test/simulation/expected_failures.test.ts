@@ -1,21 +1,17 @@
 import { expect, test } from "bun:test";
-import { expectedFailureOf } from "../harness/known_limits.ts";
-import { checkCeilings, EXPECTED_FAILURES, expectedFailureName, expectedFailuresIn } from "./expected_failures.ts";
+import { expectedFailureOf } from "../harness/known_faults.ts";
+import { checkCeilings, expectedFailuresIn } from "./expected_failures.ts";
 import { Coverage } from "./world/coverage.ts";
 
-const TITLE = "A write times out although its member is healthy";
-
-test.each(Object.keys(EXPECTED_FAILURES))("the manual states the limit %j", (title) => {
-  expect(expectedFailureOf(title)).toBe(expectedFailureName(title as typeof TITLE));
-});
+const TITLE = "A member takes another's entry of the list";
 
 test("an expected failure may reach its ceiling, but not exceed it", () => {
   const coverage = new Coverage();
   coverage.count("starts");
-  coverage.count(`a call failed because of an ${expectedFailureName(TITLE)}`);
+  coverage.count(expectedFailureOf(TITLE));
   const metBy = (seedCount: number) => Array(seedCount).fill(coverage).flatMap(expectedFailuresIn);
-  expect(checkCeilings(metBy(10), 200)).toEqual([]);
-  expect(checkCeilings(metBy(11), 200)).toEqual([`met too often: "${TITLE}" in 11 of 200 seeds, at most 10`]);
+  expect(checkCeilings(metBy(30), 200)).toEqual([]);
+  expect(checkCeilings(metBy(31), 200)).toEqual([`met too often: "${TITLE}" in 31 of 200 seeds, at most 30`]);
   expect(checkCeilings(metBy(11), 15)).toEqual([]);
 });
 

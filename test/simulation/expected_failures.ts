@@ -1,7 +1,8 @@
 /**
- * The known limits that a seed may meet without failing. Each has a ceiling, so that a new fault cannot hide behind one.
+ * How often a deployment may meet a fault of test/harness/known_faults.ts. A new fault thus cannot hide behind a known one.
  * expected_failures.nightly.test.ts notices if one no longer occurs in its example.
  */
+import type { KnownFaultTitle } from "../harness/known_faults.ts";
 import type { Feature } from "./deployment/setup.ts";
 import type { Coverage } from "./world/coverage.ts";
 
@@ -9,37 +10,25 @@ interface ExpectedFailure {
   /** The most seeds of a hundred that may meet it. That is several times the usual number, so chance does not exceed it. */
   readonly ceiling: number;
   /** A seed that meets it. A deployment may have all features, unless some are named. */
-  readonly example: { readonly kind: "members" | "deployments"; readonly seed: number; readonly features?: Feature[] };
+  readonly example: { readonly seed: number; readonly features?: Feature[] };
 }
 
-/** By their titles in the manual's known limits. */
-const BY_TITLE = {
-  "A write times out although its member is healthy": { ceiling: 5, example: { kind: "members", seed: 1799424230 } },
-  "A member takes another's entry of the list": { ceiling: 15, example: { kind: "deployments", seed: 29 } },
+export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = {
+  "A member takes another's entry of the list": { ceiling: 15, example: { seed: 29 } },
   "A copy writes to the original's backup": {
     ceiling: 6,
-    example: { kind: "deployments", seed: 10, features: ["processes", "network", "restores", "backup"] },
+    example: { seed: 10, features: ["processes", "network", "restores", "backup"] },
   },
   "A restore cannot choose a timeline": {
     ceiling: 6,
-    example: { kind: "deployments", seed: 27, features: ["backup"] },
+    example: { seed: 27, features: ["backup"] },
   },
-} satisfies Record<string, ExpectedFailure>;
-
-export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = BY_TITLE;
-
-/**
- * Returns the name under which a seed counts a known limit. A compiled worker cannot read the manual, so
- * expected_failures.test.ts checks the titles.
- */
-export function expectedFailureName(title: keyof typeof BY_TITLE): string {
-  return `expected failure: ${title}`;
-}
+} satisfies Partial<Record<KnownFaultTitle, ExpectedFailure>>;
 
 /** In fewer seeds, chance alone could exceed a ceiling. */
 const SEEDS_MIN = 50;
 
-/** The titles that one seed has counted with `expectedFailureName`. */
+/** The titles that one seed has counted with `expectedFailureOf`. */
 export function expectedFailuresIn({ counts }: Coverage): string[] {
   return [...counts.keys()].flatMap((name) => /expected failure: (.*)/.exec(name)?.[1] ?? []);
 }

@@ -8,8 +8,11 @@
  *                                                each in at most --tries (10) of --seeds (100); --only takes areas or numbers
  *
  * A seed gives three worlds; `--world members`, `deployments` or `programs` runs only one. `--without a,b` or `--features a,b`
- * limits what deployments may have. `--jobs N` uses so many processes (default: one for each core). `--until-failure` stops
+ * limits what deployments may have, and `--lives a,b` which lives members have. `--jobs N` uses so many processes (default: one for each core). `--until-failure` stops
  * at the first seed that fails.
+ *
+ * Safety is judged always, and liveness once the faults have stopped. That a write survives a failover, and that a
+ * stalled disk stops no client, is judged in lives with one fault at a time.
  *
  * A seed fixes time, randomness and the order of events, so it gives the same run on every machine. There are three
  * worlds:
@@ -17,10 +20,9 @@
  * - members (`test/simulation/world`) watches Raft and the store from inside, and checks linearizability, watches and
  *   leases under faults of clocks, networks and disks. Some events are timed by what a member does, since chance would
  *   seldom hit the moment: successive leaders crash in mid-replication, power fails again during recovery, and requests
- *   race with a lease's expiry. Every second seed also has a short life in which only the leader or a link fails
- *   (`failovers.ts`). Its clients never retry, and a call at a member that stays up may fail only for a listed reason.
- *   In the other seeds a disk stalls instead (`stall_events.ts`), and no call may wait for it. `stored_log.ts` checks
- *   that a commit is durable on a quorum, and that no stored state is ahead of its WAL.
+ *   race with a lease's expiry. `stored_log.ts` checks that a commit is durable on a quorum, and that no stored state
+ *   is ahead of its WAL. That is the life `main`. Even seeds also have `failovers` and `overlaps`, and odd ones `stalls`,
+ *   whose clients never retry (`failovers.ts`). In `diverged`, members begin with different data.
  * - deployments (`test/simulation/deployment`) runs the product's command lines on a simulated operating system:
  *   self-managing members, archivers, `restore`, `recover` and `rollback`, with disks and memory of limited size. An
  *   operator follows the advice of `status`. `violation.ts` lists what must never happen: a lost write, but also a
@@ -51,8 +53,7 @@
  * survivor, add the missing event or check, or delete the rule from the product. Write no check for a single bug.
  *
  * A run of 100 seeds or more (50 of deployments) also fails if it has met too few of the faults and checks that
- * `minimums.ts` lists. That is an alarm about the search and not a fault of the product, so the tiers report it in a
- * step of its own, `minimums`.
+ * `minimums.ts` lists. That is an alarm about the search, and not a fault of the product.
  *
  * For deployments, `deployment/mod.ts` says what they leave out, `deployment/exemptions.ts` when a check may let the
  * product fail, and `deployment/trials/mod.ts` how they test the limits of the manual.
@@ -65,7 +66,7 @@ import { runMutants, runSeededBugs } from "./mutants/run.ts";
 import { runSeeds } from "./run.ts";
 import { readSeedList } from "./seed_list.ts";
 import { runInProcesses } from "./workers.ts";
-import { WORLD_KINDS, type WorldChoice } from "./worlds.ts";
+import { LIVES, WORLD_KINDS, type WorldChoice } from "./worlds.ts";
 
 const values = readOptions({
   "seed": { type: "string" },
@@ -76,6 +77,7 @@ const values = readOptions({
   "world": { type: "string" },
   "features": { type: "string" },
   "without": { type: "string" },
+  "lives": { type: "string" },
   "jobs": { type: "string" },
   "until-failure": { type: "boolean" },
   "mutations": { type: "boolean" },
@@ -92,7 +94,7 @@ function positive(option: "seed" | "seeds" | "seed-start" | "jobs" | "mutants" |
   return number;
 }
 
-function namesIn<Name extends string>(option: "world" | "features" | "without", known: readonly Name[]) {
+function namesIn<Name extends string>(option: "world" | "features" | "without" | "lives", known: readonly Name[]) {
   const names = values[option]?.split(",") as Name[] | undefined;
   const unknown = names?.find((name) => !known.includes(name));
   if (unknown !== undefined) refuse(`--${option} ${unknown} is not one of ${known.join(", ")}`);
@@ -102,8 +104,13 @@ function namesIn<Name extends string>(option: "world" | "features" | "without", 
 const ALL_FEATURES = Object.keys(FEATURES) as Feature[];
 const features = (namesIn("features", ALL_FEATURES) ?? ALL_FEATURES)
   .filter((feature) => !namesIn("without", ALL_FEATURES)?.includes(feature));
+const CHOICES = {
+  members: { kind: "members", lives: namesIn("lives", LIVES) },
+  deployments: { kind: "deployments", features },
+  programs: { kind: "programs" },
+} satisfies Record<string, WorldChoice>;
 const worlds = (namesIn("world", WORLD_KINDS) ?? WORLD_KINDS)
-  .map((kind): WorldChoice => kind === "deployments" ? { kind, features } : { kind });
+  .map((kind) => CHOICES[kind]);
 const jobs = positive("jobs", availableParallelism());
 const firstSeed = positive("seed-start", 1);
 if ((values.seed ?? values.seeds ?? values.list ?? values.mutations ?? values.mutants) === undefined) {

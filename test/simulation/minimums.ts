@@ -103,16 +103,15 @@ const MEMBERS: Minimums = {
   "failovers: delayed proposals meet a leader that was elected again": 5,
   "failovers: events in a row": 25,
   "failovers: leader restarted as another program": 5,
-  "failovers: a call failed because its member installed a snapshot": 15,
-  "failovers: a call failed because it met etcd": 25,
+  "failovers: follower misses a failover, and gets a snapshot": 5,
   "late proposals": 40,
   "failovers: repeated writes": 450,
   "failovers: writes in order": 3000,
-  "failovers: writes repeated in order across a broken link": 40,
+  "failovers: repeated writes in order": 200,
   "judged: committed requests": 10_000,
   // Stalls.
   "entries applied ahead of the WAL": 15_000,
-  "failovers: a call failed because it was behind": 20,
+  "failovers: a stalled follower reaches its limit": 3,
   "judged: calls during a stall": 600,
   "judged: stored states": 10_000,
   "tails replaced in a WAL": 80,
@@ -198,7 +197,8 @@ const SEEDS_MIN = { members: 100, deployments: 50, programs: 100 };
 /** What was met too seldom, as texts. */
 export function checkMinimums(world: WorldChoice, coverage: Coverage, seedCount: number): string[] {
   const lacksFeatures = world.kind === "deployments" && world.features.length < Object.keys(FEATURES).length;
-  if (seedCount < SEEDS_MIN[world.kind] || lacksFeatures) return [];
+  const lacksLives = world.kind === "members" && world.lives !== undefined;
+  if (seedCount < SEEDS_MIN[world.kind] || lacksFeatures || lacksLives) return [];
   const missing: string[] = [];
   for (
     const [name, minimum] of Object.entries(

@@ -64,6 +64,7 @@ export async function runSeeds({ world, seeds, jobs, stopsAtFailure }: RunOption
 
 /** The flags that choose this world again. */
 function flagsOf(world: WorldChoice): string {
+  if (world.kind === "members" && world.lives !== undefined) return `--world members --lives ${world.lives}`;
   const isLimited = world.kind === "deployments" && world.features.length < Object.keys(FEATURES).length;
   return `--world ${world.kind}${isLimited ? ` --features ${world.features}` : ""}`;
 }

@@ -4,7 +4,7 @@
  */
 import { readdirSync, rmSync } from "node:fs";
 import { basename } from "node:path";
-import { expectedFailureOf } from "../../harness/known_limits.ts";
+import { expectedFailureOf } from "../../harness/known_faults.ts";
 import { delay } from "../../harness/until.ts";
 import type { Random } from "../../robustness/context.ts";
 import { BACKUP_URL } from "../../robustness/pods/deployment.ts";

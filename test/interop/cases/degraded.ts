@@ -7,7 +7,7 @@
  * libraries, and the case `kubernetes_stall` has an API server.
  */
 import assert from "node:assert/strict";
-import { expectFailure } from "../../harness/known_limits.ts";
+import { expectFailure } from "../../harness/known_faults.ts";
 import { delay, until } from "../../harness/until.ts";
 import { TooSlow } from "../../runner/starvation.ts";
 import { Cluster, PATIENT } from "../cluster/cluster.ts";

@@ -6,7 +6,7 @@ import { connect } from "../../../src/client/grpc/mod.ts";
 import { KV } from "../../../src/client/messages/mod.ts";
 import { PROVIDER_LEEWAY_MS } from "../../../src/io/tokens.ts";
 import { ISSUER, type IssuerKey, issueToken, keySetOf, newIssuerKey } from "../../harness/issuer.ts";
-import { expectFailure } from "../../harness/known_limits.ts";
+import { expectFailure } from "../../harness/known_faults.ts";
 import { delay, until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { serverTlsFlags, writeCertificates } from "../cluster/certificates.ts";

@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority } from "../../harness/certificates.ts";
-import { expectFailure } from "../../harness/known_limits.ts";
+import { expectFailure } from "../../harness/known_faults.ts";
 import { delay, until } from "../../harness/until.ts";
 import { Bystander } from "../bystander_process.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";

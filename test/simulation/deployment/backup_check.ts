@@ -3,6 +3,7 @@
 import { parseManifestName } from "../../../src/backup/names.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
+import { isExplainedBySpace } from "./errors.ts";
 import { tokensIn, tokensInBackup, type Write } from "./ledger.ts";
 import { BACKUP_URL, BASE_INTERVAL_MS, type Machine, RETENTION_MS } from "./machine.ts";
 import { timelinesOf, whileStopped } from "./procedures.ts";
@@ -118,7 +119,9 @@ async function checkTime(site: Site, calmMs: number): Promise<void> {
 
 async function writeCalmly(site: Site, clients: Clients, machine: Machine): Promise<Write | EtcdError> {
   const write = await clients.write(machine);
-  if (write instanceof EtcdError && !site.excuses("shortage")) site.fail("refused", `a put fails: ${write.message}`);
+  if (write instanceof EtcdError && !isExplainedBySpace(site, write)) {
+    site.fail("refused", `a put fails: ${write.message}`);
+  }
   return write;
 }
 

@@ -13,6 +13,10 @@ import type { Site } from "./site.ts";
 export const BULK_PREFIX = "/tenants/bulk/";
 const WRITE_PAUSE_MS = 400;
 const COMPACTION_INTERVAL_MS = 8000;
+const SPACE_INTERVAL_MS = 100;
+/** A member that uses less than these shares of its disk and its memory limit is far from full (docs/capacity.md). */
+const CROWDED_DISK_SHARE = 0.8;
+const CROWDED_MEMORY_SHARE = 0.5;
 
 export class Clients {
   /** Above 0, the bulk writer rests. */
@@ -30,6 +34,7 @@ export class Clients {
     for (let i = 0; i < 2; i++) this.#repeat(2 * WRITE_PAUSE_MS, () => this.write(this.#anyMachine()));
     this.#repeat(2 * WRITE_PAUSE_MS, () => this.#read());
     if (bulk !== undefined) this.#repeat(bulk.pauseMs, () => this.#writeBulk(bulk));
+    if (bulk !== undefined) this.#watchSpace();
     if (hasCompactor) this.#compactLikeKubernetes();
   }
 
@@ -117,6 +122,11 @@ export class Clients {
     this.#site.coverage.count(`bulk: ${response instanceof EtcdError ? response.status : "written"}`);
   }
 
+  #watchSpace(): void {
+    const site = this.#site;
+    site.lab.time.every(SPACE_INTERVAL_MS, () => site.episode.hadCrowdedMember ||= site.running.some(isCrowded));
+  }
+
   /** It records the revision in a key first, and compacts to that of its previous round. */
   #compactLikeKubernetes(): void {
     let previous = 0n;
@@ -131,6 +141,11 @@ export class Clients {
       if (revision > 0n) await site.call(machine, KV.compact, { revision });
     });
   }
+}
+
+function isCrowded({ computer: { volume, volumeSize, memoryLimit }, process }: Machine): boolean {
+  return volume.room < (1 - CROWDED_DISK_SHARE) * volumeSize ||
+    (process?.memorySize ?? 0) > CROWDED_MEMORY_SHARE * memoryLimit;
 }
 
 export function prefixRange(prefix: string): { key: Uint8Array; range_end: Uint8Array } {

@@ -14,6 +14,8 @@ export class Episode {
   hadStoreFault = false;
   hadWriteBurst = false;
   hadRollback = false;
+  /** A member's disk or memory was nearly used up, as its operating system sees it. */
+  hadCrowdedMember = false;
   /** Machines whose free space another program has taken, or whose memory limit was lowered. It lasts. */
   readonly squeezed = new Set<Machine>();
 

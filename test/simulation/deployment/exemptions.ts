@@ -7,10 +7,10 @@
  *
  * A minority of old disks is not among them. Before you add an exemption, narrow the event that needs it.
  *
- * An expected failure (test/README.md) is no exemption: it is a fault that the run counts and reports, with
- * `expectedFailureOf`.
+ * No exemption excuses a failed call as such. It excuses one kind of error, which `errors.ts` recognizes.
  */
 
+import type { KnownFaultTitle } from "../../harness/known_faults.ts";
 import type { Computer } from "../os/mod.ts";
 import type { Site } from "./site.ts";
 
@@ -30,10 +30,12 @@ export type Lapse =
   | "choice of backup"
   | "new timeline"
   | "failed restore"
-  /** A request or a command fails, other than by a refusal. */
-  | "failed request"
-  /** A request or a command fails for lack of space, or `status` warns of that. */
+  /** A call times out or finds its member unavailable, before the cluster is whole again. */
+  | "interrupted call"
+  /** A put or a command is refused with an error that names a lack of space. */
   | "shortage"
+  /** A member sends its clients away, gives up its leadership, or reports that it is short of space. */
+  | "exhaustion"
   /** Puts stay refused until the operator acts. */
   | "lasting refusal"
   /** The same for one tenant, which is no failure of the cluster. */
@@ -46,6 +48,8 @@ export interface Exemption {
   /** In `docs`. */
   readonly section: string;
   readonly limit: string;
+  /** Set if the limit is a fault of the product, and not inherent in what the simulation has done. */
+  readonly knownFault?: KnownFaultTitle;
   readonly excuses: readonly Lapse[];
   /** `computer` is where the lapse has happened, if it concerns only one. */
   applies(site: Site, computer: Computer | undefined): boolean;
@@ -83,7 +87,8 @@ export const EXEMPTIONS: readonly Exemption[] = [
     applies: ({ episode }) => episode.recovered !== undefined || episode.hadPartialReturn,
   },
   {
-    section: "clustering.md#the-autopilot",
+    section: "reference/known-limits.md#empty-members-found-a-second-cluster",
+    knownFault: "Empty members found a second cluster",
     limit: "Empty members may found a second cluster if DNS does not list the others.",
     excuses: ["stale read"],
     applies: ({ episode }) => episode.hadWrongDns && episode.hadResize && episode.touched.size >= episode.sizeMin,
@@ -110,20 +115,27 @@ export const EXEMPTIONS: readonly Exemption[] = [
     section: "backup.md#timelines",
     limit: "A gap follows if a member catches up by a snapshot, or purges WAL that its archiver has not kept.",
     excuses: ["new timeline"],
-    applies: ({ episode, size, setup }) =>
-      episode.hadWriteBurst || (episode.hadAbsence && (size > 1 || episode.hadResize || setup.features.has("bursts"))),
+    applies: ({ episode, size, setup: { features } }) =>
+      episode.hadWriteBurst || episode.hadCrowdedMember || features.has("disk") ||
+      (episode.hadAbsence && (size > 1 || episode.hadResize || features.has("bursts"))),
   },
   {
     section: "consistency.md#what-a-timeout-means",
     limit: "A call fails if its member or the quorum is away, or the leader changes.",
-    excuses: ["failed request"],
+    excuses: ["interrupted call"],
     applies: ({ episode }) => episode.hadAbsence,
   },
   {
     section: "capacity.md#levels",
-    limit: "Near its quota, disk or memory a member warns, compacts, gives up the backup's WAL, and refuses.",
-    excuses: ["shortage", "failed request", "new timeline"],
+    limit: "At its quota, or at the end of its disk or memory, a member refuses puts.",
+    excuses: ["shortage"],
     applies: ({ setup }) => setup.bulk !== undefined,
+  },
+  {
+    section: "capacity.md#levels",
+    limit: "A full member gives up its leadership, and an exhausted one falls behind.",
+    excuses: ["exhaustion"],
+    applies: ({ episode }) => episode.hadCrowdedMember,
   },
   {
     section: "capacity.md#a-quorum-is-full",

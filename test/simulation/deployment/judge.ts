@@ -2,7 +2,7 @@
 
 import { Cluster, Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
-import { expectedFailureName } from "../expected_failures.ts";
+import { expectedFailureOf } from "../../harness/known_faults.ts";
 import type { Clients } from "./clients.ts";
 import { checkConflict } from "./conflict_check.ts";
 import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
@@ -127,7 +127,7 @@ export class Judge {
     const site = this.#site;
     const mistaken = site.running.filter(({ hasStartedMistaken }) => hasStartedMistaken);
     if (mistaken.length === 0) return false;
-    site.coverage.count(expectedFailureName("A member takes another's entry of the list"));
+    site.coverage.count(expectedFailureOf("A member takes another's entry of the list"));
     for (const machine of mistaken) await machine.whileDown(() => machine.stop());
     return true;
   }
@@ -137,7 +137,7 @@ export class Judge {
     const site = this.#site;
     const held = site.running.filter((machine) => site.heldByCopy.has(machine));
     if (held.length === 0) return false;
-    site.coverage.count(expectedFailureName("A copy writes to the original's backup"));
+    site.coverage.count(expectedFailureOf("A copy writes to the original's backup"));
     site.staging!.disable();
     for (const machine of held) await machine.run(["resolve", "--data-dir", DATA_DIRECTORY, "--keep"]);
     await site.sleep(RESOLUTION_MS);

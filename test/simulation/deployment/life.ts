@@ -87,7 +87,7 @@ class Life {
     site.episode.hadFault = true;
     await whileStopped(site.running, () => Promise.resolve());
     await this.#judge.settle();
-    if (!site.excuses("shortage")) await this.#judge.checkRest();
+    if (!site.excuses("exhaustion")) await this.#judge.checkRest();
     if (site.setup.features.has("backup")) await checkBackup(site, this.#clients);
     for (const machine of [...site.machines, site.staging]) machine?.disable();
     this.#clients.stop();

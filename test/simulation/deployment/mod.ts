@@ -10,7 +10,7 @@
  * memory that grows. Outside trials, deployments have no TLS, users, compression or front threads, and their members
  * all use `--cluster-peers`. Their object store replaces the S3 client.
  *
- * Read: setup, life, violation, episode, exemptions, ledger, judge, operator; then site, machine, dns_cache, clients, procedures, events/ and
+ * Read: setup, life, violation, episode, exemptions, errors, ledger, judge, operator; then site, machine, dns_cache, clients, procedures, events/ and
  * trials/.
  */
 

@@ -4,6 +4,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { type Init, KV, Lease, type Method } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
+import { isExplainedBySpace } from "./errors.ts";
 import type { Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
 import { Connection } from "./trials/connection.ts";
@@ -22,10 +23,9 @@ export async function checkRequests(site: Site, clients: Clients): Promise<void>
       } catch (error) {
         if (!(error instanceof Error && error.cause instanceof EtcdError)) throw error;
         // The ledger's writers may have exhausted this member meanwhile, or taken the last space. Then a put is refused too.
-        const { status } = error.cause;
-        const mayBeFull = site.excuses("shortage");
-        if (mayBeFull && status === "UNAVAILABLE") return;
-        if (mayBeFull && status === "RESOURCE_EXHAUSTED" && await clients.write(machine) instanceof EtcdError) return;
+        const isRefusal = error.cause.status === "RESOURCE_EXHAUSTED";
+        const isExplained = isExplainedBySpace(site, error.cause);
+        if (isExplained && (!isRefusal || await clients.write(machine) instanceof EtcdError)) return;
         site.fail("refused", `${error.message} fails in a whole cluster: ${error.cause.message}`);
       } finally {
         connection.close();

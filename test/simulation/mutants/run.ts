@@ -46,7 +46,8 @@ export async function runSeededBugs(
   let foundCount = 0;
   const stale: string[] = [];
   await inParallel(chosen, jobs, async (bug) => {
-    const world = seedsOf === undefined ? bug.world : worlds.find(({ kind }) => kind === bug.world.kind)!;
+    const chosenWorld = worlds.find(({ kind }) => kind === bug.world.kind)!;
+    const world = seedsOf === undefined && bug.world.kind === "deployments" ? bug.world : chosenWorld;
     const { name } = bug;
     const rare = seedsOf === undefined ? bug.rare : undefined;
     const seeds = seedsOf?.(world) ?? seedsUpTo(seedCount);
@@ -54,7 +55,7 @@ export async function runSeededBugs(
       console.log(`${failure === undefined ? "FAIL" : "ok  "} ${name}: ${failure ?? `not found in ${searched}`}`);
       return failure !== undefined;
     };
-    const recorded = rare && await firstFailure(bug, [rare.seed]);
+    const recorded = rare && await firstFailure({ ...bug, world }, [rare.seed]);
     if (rare !== undefined && recorded === undefined) {
       stale.push(name);
       console.log(`STALE ${name}: seed ${rare.seed} no longer finds it; searching for another`);

@@ -1,5 +1,7 @@
 /** A client: one operation after the other, mostly at the same member, until it is told to stop. */
 
+import { detailsOf, errorInfoOf } from "../../../src/base/errors/details.ts";
+import type { OwnReason } from "../../../src/base/errors/reasons.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import type { Operation, Request } from "../observations.ts";
 import { operationText, requestText } from "../checkers/text.ts";
@@ -28,11 +30,8 @@ const DEFINITE: ReadonlySet<Code> = new Set([
 
 /** What members without a vote say to most requests: others are to be asked. */
 const NOT_FOR_LEARNERS = "etcdserver: rpc not supported for learner";
-const DISK_STALLED = "keelson: this member's disk is stalled; use another member";
-const FALLING_BEHIND =
-  "keelson: this member is falling behind for lack of space; it serves again once it has more disk space or memory";
-/** A member that had no space for a snapshot refuses calls for up to 15 s, and notices their end at its next tick. */
-const NO_SPACE_MS = 16_000;
+/** The errors of a member whose disk is stalled or full. Like timeouts, they are judged once the faults have stopped. */
+const DISK_REASONS: readonly OwnReason[] = ["MEMBER_DISK_STALLED", "MEMBER_OUT_OF_SPACE"];
 
 export class Client {
   readonly #world: World;
@@ -98,7 +97,7 @@ export class Client {
     const timeoutMs = isImpatient ? this.#random.within(20, 500) : this.#random.within(1500, 8000);
     const shown = isAsRoot ? AS_ROOT : this.#login?.shown ?? {};
     startCall(world, process, { ...encoded, timeoutMs, shown }, (answer, error) => {
-      if (answer === undefined) this.#onError(operation, process, error!);
+      if (answer === undefined) this.#onError(operation, error!);
       else {
         const response = encoded.decode(answer);
         operation.outcome = {
@@ -124,7 +123,7 @@ export class Client {
     return this.#process;
   }
 
-  #onError(operation: Operation, process: Process, error: CallError): void {
+  #onError(operation: Operation, error: CallError): void {
     const world = this.#world;
     if (error instanceof RpcError && (DEFINITE.has(error.code) || error.message === NOT_FOR_LEARNERS)) {
       if (error.message === NOT_FOR_LEARNERS) this.#process = undefined;
@@ -142,11 +141,15 @@ export class Client {
     const why = error instanceof RpcError ? error.message : "no answer";
     world.coverage.count(`operations of unknown outcome`);
     world.story.tell(() => `client ${this.#number} hears: ${why}`);
-    const lacksSpace = world.scheduler.nowMs < process.snapshotLackedSpaceMs + NO_SPACE_MS;
-    const isBehind = (why === DISK_STALLED && process.hadSlowDisk) || (why === FALLING_BEHIND && lacksSpace);
-    if (error instanceof RpcError && (error.code === Code.INTERNAL || (why.startsWith("keelson") && !isBehind))) {
+    if (error instanceof RpcError && !mayFollowFault(error)) {
       world.violation(`${operationText(operation)} was answered ${error.code} ${error.message}`);
     }
     if (this.#random.chance(0.7)) this.#process = undefined;
   }
+}
+
+/** No fault of the machines or the network explains an internal error, nor any other of Keelson's own errors. */
+function mayFollowFault({ code, details }: RpcError): boolean {
+  const ownReason = errorInfoOf(detailsOf(details))?.reason;
+  return code !== Code.INTERNAL && (ownReason === undefined || DISK_REASONS.some((reason) => reason === ownReason));
 }

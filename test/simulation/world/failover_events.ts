@@ -3,7 +3,6 @@
 import { create, type DescMessage, type DescMethodUnary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { expectedFailureName } from "../expected_failures.ts";
 import { AS_ROOT, startCall } from "./connection.ts";
 import type { FailoverWriter } from "./failover_writer.ts";
 import { ELECTION_TICKS, type Machine, TICK_MS } from "./machine.ts";
@@ -18,20 +17,6 @@ const LONG_PAUSE_MS = 8000;
 /** The longest loss of its peers that a follower's calls must outlast. */
 const LOSS_MS_MAX = 4000;
 
-/** This is an excuse only if the member or its leader runs an older program. */
-export const LOST_LINK = "it lost its link to the leader";
-
-/** A fault has hit a member that was still recovering from an earlier one. */
-export const SECOND_FAULT = `of an ${expectedFailureName("A write times out although its member is healthy")}` as const;
-
-/** A time in which the calls at a machine may fail, because of what the simulation has done to it. */
-export interface Excuse {
-  readonly machine: Machine;
-  readonly reason: "it was cut off" | "it was behind" | "it was paused" | typeof LOST_LINK | typeof SECOND_FAULT;
-  readonly startMs: number;
-  readonly endMs: number;
-}
-
 /** One event. `wait` lets simulated time pass. */
 export interface Scene {
   readonly world: World;
@@ -41,36 +26,31 @@ export interface Scene {
   readonly third: Machine;
   readonly writers: readonly FailoverWriter[];
   readonly wait: (ms: number) => void;
-  readonly excuse: (machine: Machine, reason: Excuse["reason"], ms: number) => void;
+  /** Declares that the event takes this member out of service, so that its own calls may fail until it has recovered. */
+  readonly markFaulty: (machine: Machine) => void;
 }
 
 export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
   "leader killed": (scene) => restart(scene, () => scene.leader.kill()),
   "leader loses power": (scene) => restart(scene, () => scene.leader.crash()),
   "leader stopped": (scene) => restart(scene, () => scene.leader.stop()),
-  "leader paused"({ world, random, leader, wait, excuse }) {
+  "leader paused"({ world, random, leader, wait, markFaulty }) {
     const ms = random.pick([random.between(ELECTION_MS, 4 * ELECTION_MS), LONG_PAUSE_MS]);
     // The calls that it has already begun are past their timeout when it continues.
-    if (ms === LONG_PAUSE_MS) excuse(leader, "it was paused", 0);
+    if (ms === LONG_PAUSE_MS) markFaulty(leader);
     leader.process!.time.pauseUntil(world.scheduler.nowMs + ms);
     wait(ms);
   },
   "leader cut off"(scene) {
-    const { random, leader, follower, third, wait, excuse } = scene;
+    const { random, leader, follower, third, wait, markFaulty } = scene;
     const ms = random.between(2, 4) * ELECTION_MS;
     const restore = cut(scene, leader, [follower, third]);
-    // Its connections may need as long again to recover.
-    excuse(leader, "it was cut off", 2 * ms);
+    markFaulty(leader);
     wait(ms);
     restore();
   },
-  "leader's disk stalls"({ world, random, leader, follower, third, wait, excuse }) {
+  "leader's disk stalls"({ world, random, leader, wait }) {
     const ms = random.between(1, 3) * ELECTION_MS;
-    // A follower that lacks entries which have left the leader's memory gets them from that disk.
-    const logOf = ({ process }: Machine) => process!.observer.raft!.log;
-    for (const machine of [follower, third]) {
-      if (logOf(machine).lastIndex < logOf(leader).offset) excuse(machine, SECOND_FAULT, ms);
-    }
     leader.stallDisk(world.scheduler.nowMs + ms, "all files");
     wait(ms);
   },
@@ -97,7 +77,6 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
   "connection broken before a failover"(scene) {
     const { world, leader, follower } = scene;
     delay(scene, follower, leader, 800);
-    scene.excuse(follower, LOST_LINK, 1500);
     scene.wait(700);
     world.network.reset(follower.name, leader.name);
     scene.wait(1500);
@@ -108,7 +87,6 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     // Either the proposals are lost, or the appends that show them.
     if (random.chance(0.5)) delay(scene, follower, leader, 800);
     else delay(scene, leader, follower, 800);
-    scene.excuse(follower, LOST_LINK, 1500);
     scene.wait(700);
     for (let left = random.pick([1, 8]); left > 0; left--, scene.wait(50)) {
       world.network.reset(follower.name, leader.name);
@@ -118,7 +96,6 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     const { random, leader, follower, third } = scene;
     const ms = random.between(TICK_MS, LOSS_MS_MAX);
     const restore = cut(scene, follower, [leader, third]);
-    scene.excuse(follower, LOST_LINK, 2 * ms);
     scene.wait(ms);
     restore();
     scene.wait(ELECTION_MS);
@@ -135,13 +112,10 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     const { leader, follower, third } = scene;
     const processes = [leader.process!, third.process!];
     for (const process of processes) process.unheardBy = [follower.memberId];
-    scene.excuse(follower, "it was cut off", 1000);
+    scene.markFaulty(follower);
     scene.wait(700);
     move(scene, leader, third);
-    for (let i = 0; i < 40; i++) {
-      addRole(scene, third);
-      scene.excuse(follower, "it was cut off", 0);
-    }
+    for (let i = 0; i < 40; i++) addRole(scene, third);
     for (const process of processes) process.unheardBy = undefined;
   },
   "roles added"(scene) {
@@ -155,6 +129,8 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
   "password changed"(scene) {
     const writer = scene.writers.find(({ user }) => user === scene.follower.name)!;
     const password = `${writer.password}'`;
+    // The follower's only client loses its token.
+    scene.markFaulty(scene.follower);
     delay(scene, scene.follower, scene.leader, 800);
     scene.wait(600);
     if (administer(scene, scene.leader, Auth.method.userChangePassword, { name: writer.user, password })) {
@@ -180,10 +156,11 @@ export function replaceProgram({ world, random, leader, follower, third, wait }:
 }
 
 /** The member returns before or after the election, perhaps as another program. A follower is slow to learn which. */
-function restart({ world, random, leader, follower, wait }: Scene, end: () => void): void {
+function restart({ world, random, leader, follower, wait, markFaulty }: Scene, end: () => void): void {
   const link = world.network.link(follower.name, leader.name);
   const usual = { ...link };
   link.delayMinMs = link.delayMaxMs = 300;
+  markFaulty(leader);
   end();
   wait(random.pick([50, 2 * ELECTION_MS]));
   leader.start();
@@ -201,10 +178,9 @@ function abortTransfer(scene: Scene): void {
 }
 
 /** The followers' connections break with proposals in them, which reach the leader shortly after this returns. */
-function deliverLate({ world, leader, follower, third, wait, excuse }: Scene): void {
+function deliverLate({ world, leader, follower, third, wait }: Scene): void {
   const process = leader.process!;
   process.proposalsArriveMs = world.scheduler.nowMs + 1500;
-  for (const machine of [follower, third]) excuse(machine, LOST_LINK, 1500);
   wait(700);
   for (const { name } of [follower, third]) world.network.reset(name, leader.name);
   process.proposalsArriveMs = undefined;

@@ -22,12 +22,9 @@ export interface Write {
   /** No other write has this key. */
   readonly key: string;
   readonly process: Process;
-  /** The password that its token was issued for, and when that was requested. */
+  /** The password that its token was issued for. */
   readonly password: string;
-  readonly loginMs: number;
   readonly beganMs: number;
-  /** The committed entries that its member had not applied when the write arrived. */
-  unappliedCount?: number;
   /** When its caller left, if it did. */
   canceledMs?: number;
   end?: { readonly ms: number; readonly error: string | undefined };
@@ -36,29 +33,35 @@ export interface Write {
 export class FailoverWriter {
   /** In the order in which they were sent. */
   readonly writes: Write[] = [];
+  readonly machine: Machine;
   readonly user: string;
   /** The newest that the administrator has set. */
   password: string;
-  isStopped = false;
+  /** While this is set, it sends nothing. */
+  isResting = false;
   readonly #world: World;
-  readonly #machine: Machine;
   readonly #random: Random;
-  #login: { readonly password: string; readonly loginMs: number; readonly shown: Shown } | undefined;
+  #login: { readonly password: string; readonly shown: Shown } | undefined;
 
   constructor(world: World, machine: Machine, random: Random) {
     this.#world = world;
-    this.#machine = machine;
+    this.machine = machine;
     this.#random = random;
     this.user = this.password = machine.name;
   }
 
   start(): void {
-    if (!this.isStopped) this.#world.scheduler.after(this.#random.exponential(PAUSE_MS), () => this.#act());
+    this.#world.scheduler.after(this.#random.exponential(PAUSE_MS), () => this.#act());
+  }
+
+  /** Makes it log in again before its next write. */
+  forgetToken(): void {
+    this.#login = undefined;
   }
 
   #act(): void {
-    const { process } = this.#machine;
-    if (!process?.isReady || !process.isPublished) return this.start();
+    const { process } = this.machine;
+    if (this.isResting || !process?.isReady || !process.isPublished) return this.start();
     if (this.#login === undefined) return this.#logIn(process);
     const openCount = this.writes.filter((write) => write.process === process && write.end === undefined).length;
     for (let left = Math.min(this.#random.within(1, BURST_MAX), OPEN_MAX - openCount); left > 0; left--) {
@@ -69,12 +72,11 @@ export class FailoverWriter {
 
   #logIn(process: Process): void {
     const { user: name, password } = this;
-    const loginMs = this.#world.scheduler.nowMs;
     const bytes = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
     const options = { path: "/etcdserverpb.Auth/Authenticate", bytes, timeoutMs: LOGIN_MS };
     startCall(this.#world, process, options, (answer) => {
       if (answer) {
-        this.#login = { password, loginMs, shown: withToken(fromBinary(AuthenticateResponseSchema, answer).token) };
+        this.#login = { password, shown: withToken(fromBinary(AuthenticateResponseSchema, answer).token) };
       }
       this.start();
     });
@@ -85,7 +87,7 @@ export class FailoverWriter {
     const { scheduler, story } = this.#world;
     const login = this.#login!;
     const key = `${this.user}/${this.writes.length}`;
-    const write: Write = { key, process, password: login.password, loginMs: login.loginMs, beganMs: scheduler.nowMs };
+    const write: Write = { key, process, password: login.password, beganMs: scheduler.nowMs };
     this.writes.push(write);
     const put = create(PutRequestSchema, { key: utf8(key) });
     const txn = create(TxnRequestSchema, { success: [{ request: { case: "requestPut", value: put } }] });
@@ -100,8 +102,6 @@ export class FailoverWriter {
     };
     process.time.run(0, () => {
       const method = process.methods.get(`/etcdserverpb.KV/${name}`) as UnaryMethod;
-      const { commitIndex, appliedIndex } = process.member!.raftStatus;
-      write.unappliedCount = commitIndex - appliedIndex;
       const call = startUnary(method, bytes, { ...login.shown, budget: process.budget });
       call.response.then(() => end(undefined), (error: RpcError) => end(error.message));
       if (patienceMs === undefined) return;

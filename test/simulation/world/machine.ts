@@ -90,29 +90,18 @@ export class Process {
   methods: ReadonlyMap<string, Method> = new Map();
   front: SimulatedFront | undefined;
   readonly #share = new Budget(MEMORY_BUDGET).share("clients");
-  startedMs = 0;
+  endedMs = Infinity;
   /** Its member has published itself. A real server accepts clients only from then on. */
   isPublished = false;
   /** It was told to stop. */
   isStopping = false;
-  /** When it was told so, and when it replaced its state by a snapshot. */
-  stoppedMs = Infinity;
-  readonly installedMs: number[] = [];
-  /** When it posted proposals, for lack of a stream. Unfenced posts may overtake each other. */
-  readonly postedMs: number[] = [];
   program: Program = "this release";
   /** While this is set, the proposals that other members stream to it arrive only at that time. */
   proposalsArriveMs: number | undefined;
-  /** A disk operation was made to fail: the member may end itself. */
-  hasFailedDisk = false;
-  /** When the disk last claimed to be full while a snapshot was received. */
-  snapshotLackedSpaceMs = -Infinity;
-  /** A disk operation has taken so long that the member may be behind because of it. */
-  hadSlowDisk = false;
+  /** The disk operations that were made to fail. The member may end itself with one of these errors. */
+  readonly diskErrors: Pick<DiskError, "code" | "path">[] = [];
   /** While this is set, every read of its WAL for a follower fails. */
   cannotReadWal = false;
-  /** Those reads that its disk has delayed, with the machines whose next entries had left its memory by then. */
-  readonly lateReads: { readonly startMs: number; readonly endMs: number; readonly behind: readonly Machine[] }[] = [];
   /** What the next entry that is applied in steps has besides. */
   largeEntry: LargeEntry | undefined;
   /** The members to which its messages of Raft are lost. */
@@ -153,7 +142,6 @@ export class Machine {
   /** So many of its next processes lose power while they recover, or at one of their first appends. */
   failingStartCount = 0;
   process: Process | undefined;
-  lastPowerLossMs = -Infinity;
   /** It was to start again while the process, told to stop, had not ended. */
   #isStartDue = false;
   /** Its member was removed from the cluster, or is about to be: it is not started any more. */
@@ -215,7 +203,6 @@ export class Machine {
     });
     const process: Process = new Process(this, time, world.network.host(this.name, time), new MemberObserver(world));
     this.process = process;
-    process.startedMs = world.scheduler.nowMs;
     if (world.setup.hasOlderPrograms) process.program = this.nextProgram ?? this.#programs.weighted(PROGRAM_WEIGHTS);
     this.nextProgram = undefined;
     world.coverage.count("starts");
@@ -264,7 +251,6 @@ export class Machine {
 
   /** The power goes: what was not synced may be lost. */
   crash(): void {
-    this.lastPowerLossMs = this.#world.scheduler.nowMs;
     this.#end("the power goes", (host) => host.losePower());
     this.#replaceDisk(this.disk.crash(this.#diskOptions()));
   }
@@ -283,7 +269,6 @@ export class Machine {
     // Nobody tells it twice.
     if (process.isStopping) return;
     process.isStopping = true;
-    process.stoppedMs = this.#world.scheduler.nowMs;
     this.#world.story.tell(() => `${this.name} is told to stop`);
     this.#world.coverage.count("stops");
     process.time.run(0, () => {
@@ -343,7 +328,7 @@ export class Machine {
     if (process.time.isEnded) return;
     world.story.tell(() => `${this.name} ${what}: ${reason.message}`);
     world.coverage.count("processes that ended themselves");
-    if (!process.hasFailedDisk && !this.isRetired && !this.#isExpected(process, reason)) {
+    if (!this.#isExpected(process, reason)) {
       world.violation(`${this.name} ${what}: ${reason.stack ?? reason.message}`);
     }
     if (reason instanceof MemberRemovedError) this.isRetired = true;
@@ -351,7 +336,10 @@ export class Machine {
     world.restartLater(this);
   }
 
-  #isExpected({ wrongVolume }: Process, reason: Error): boolean {
+  /** Whether the simulation has given the process this very reason to end. */
+  #isExpected({ wrongVolume, diskErrors }: Process, reason: Error): boolean {
+    const cause = diskErrorIn(reason);
+    if (diskErrors.some(({ code, path }) => code === cause?.code && path === cause.path)) return true;
     if (wrongVolume === undefined && reason instanceof MemberRemovedError) return true;
     if (!(reason instanceof JoiningError)) return false;
     this.#world.coverage.count(`starts refused${wrongVolume === undefined ? "" : `: ${wrongVolume}`}`);
@@ -365,6 +353,7 @@ export class Machine {
     if (process === undefined) return;
     this.#world.story.tell(() => `${this.name}: ${what}`);
     process.time.end();
+    process.endedMs = this.#world.scheduler.nowMs;
     end(process.host);
     this.process = undefined;
     this.#world.onProcessEnd(process);
@@ -491,12 +480,7 @@ export class Machine {
     this.#world.story.tell(() => `${this.name}: ${JSON.stringify(fault)} at ${operation.kind} of ${operation.path}`);
     this.#world.coverage.count(typeof fault === "string" ? `power gone at a disk operation` : "disk operations failed");
     if (typeof fault === "string") this.#world.onPowerLoss(this);
-    else if (this.process !== undefined) {
-      this.process.hasFailedDisk = true;
-      if ("fail" in fault && fault.fail === "ENOSPC" && operation.path.endsWith("-received.db")) {
-        this.process.snapshotLackedSpaceMs = this.#world.scheduler.nowMs;
-      }
-    }
+    else if ("fail" in fault) this.process?.diskErrors.push({ code: fault.fail, path: operation.path });
     return fault;
   }
 
@@ -504,16 +488,12 @@ export class Machine {
   #readLatencyOf(path: string): Promise<void> | undefined {
     const { process } = this;
     if (process?.member === undefined || !path.endsWith(".wal")) return undefined;
-    if (process.cannotReadWal || this.#random.chance(0.03)) return Promise.reject(new DiskError("EIO", "read", path));
-    const isLate = this.#random.chance(0.05);
+    const { hasFaultyWalReads } = this.#world.setup;
+    const fails = process.cannotReadWal || (hasFaultyWalReads && this.#random.chance(0.03));
+    if (fails) return Promise.reject(new DiskError("EIO", "read", path));
+    const isLate = hasFaultyWalReads && this.#random.chance(0.05);
     if (isLate) this.#world.coverage.count("late reads of the WAL");
     const delayMs = this.#random.between(0.1, isLate ? 2 * ELECTION_TICKS * TICK_MS : 10);
-    if (isLate) {
-      const { scheduler: { nowMs }, machines } = this.#world;
-      const { offset } = process.observer.raft!.log;
-      const behind = machines.filter((other) => (other.process?.observer.raft?.log.lastIndex ?? Infinity) < offset);
-      process.lateReads.push({ startMs: nowMs, endMs: nowMs + delayMs, behind });
-    }
     return new Promise((resolve) => void process.time.run(delayMs, resolve));
   }
 
@@ -531,9 +511,14 @@ export class Machine {
     const delayMs = this.#random.between(worstMs / 10, worstMs);
     const isAffected = path.includes(STALLED_PATHS[diskState.stalledFiles]);
     const stalledMs = isAffected ? Math.max(0, diskState.stalledUntilMs - this.#world.scheduler.nowMs) : 0;
-    if (process !== undefined && stalledMs + delayMs > TICK_MS / 2) process.hadSlowDisk = true;
     return new Promise((resolve) => void process?.time.run(stalledMs + delayMs, resolve));
   }
+}
+
+/** The disk error that `error` is, or that has caused it. */
+function diskErrorIn(error: unknown): DiskError | undefined {
+  if (error instanceof DiskError) return error;
+  return error instanceof Error ? diskErrorIn(error.cause) : undefined;
 }
 
 export function peerUrlOf(name: string, port = PEER_PORTS[0]): string {

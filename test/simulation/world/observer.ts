@@ -20,7 +20,6 @@ import { type CompactionJob, RecordView, type Store } from "../../../src/state/m
 import { Loads } from "../../../src/state/mvcc/values/loads.ts";
 import { PeerTransport, type SnapshotView } from "../../../src/cluster/peer/mod.ts";
 import { HandlerGate } from "../../../src/cluster/peer/handler_gate.ts";
-import { Pipeline } from "../../../src/cluster/peer/pipeline.ts";
 import { StreamReader } from "../../../src/cluster/peer/stream_reader.ts";
 import { type Entry, EntryType, type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.ts";
 import { WatchHub } from "../../../src/state/watch/mod.ts";
@@ -270,10 +269,7 @@ export class MemberObserver {
   #countRole(role: RaftRole, term: number): void {
     const { coverage } = this.#world;
     if (role !== this.#role || term !== this.#term) {
-      if (role === "leader") {
-        coverage.count("elections won");
-        this.#world.leaders.push({ process: this.#world.entered!, sinceMs: this.#world.scheduler.nowMs });
-      }
+      if (role === "leader") coverage.count("elections won");
       if (role === "candidate") coverage.count("elections begun");
       if (role === "pre-candidate") coverage.count("pre-votes begun");
     }
@@ -388,11 +384,6 @@ function wrapDoors(): void {
     current!.coverage.count("late proposals");
     process.time.run(arrivalMs - nowMs, () => receive.call(this, late));
   };
-  const { send: post } = Pipeline.prototype;
-  Pipeline.prototype.send = function (this: Pipeline, message) {
-    if (message.type === MessageType.PROPOSAL) current?.entered?.postedMs.push(current.scheduler.nowMs);
-    return post.call(this, message);
-  };
   const { publish } = WatchHub.prototype;
   WatchHub.prototype.publish = function (this: WatchHub, firstRow: number, endRow: number) {
     current?.entered?.observer.onPublish();
@@ -401,7 +392,6 @@ function wrapDoors(): void {
   const { install } = Replica.prototype;
   Replica.prototype.install = function (this: Replica, target) {
     install.call(this, target);
-    current?.entered?.installedMs.push(current.scheduler.nowMs);
     current?.entered?.observer.onInstalled();
   };
   const { install: installSnapshot } = SnapshotInstall.prototype;

@@ -29,6 +29,8 @@ export interface Setup {
   readonly hasOlderPrograms: boolean;
   /** Some processes are so slow that their turns end before their work does. */
   readonly hasSlowProcesses: boolean;
+  /** Some of a leader's reads of its WAL fail, or outlast a term. */
+  readonly hasFaultyWalReads: boolean;
   /** The limit on writes that wait in memory, in bytes. Half of it applies to the entries that wait for the WAL. */
   readonly backlogSizeMax: number;
   /** How many applied entries a member keeps in memory for followers that lag. */
@@ -71,6 +73,7 @@ export function drawSetup(random: Random): Setup {
     hasSlowReturn: random.branch("slow return").chance(0.25),
     hasOlderPrograms: random.branch("older programs").chance(0.3),
     hasSlowProcesses: true,
+    hasFaultyWalReads: true,
     backlogSizeMax: 8 * 1024,
     catchUpEntries: 15,
     startsDiverged: false,

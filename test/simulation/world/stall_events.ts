@@ -10,9 +10,8 @@ import { Cluster } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { administer, begin, cut, ELECTION_MS, LOST_LINK, move, type Scene } from "./failover_events.ts";
+import { administer, begin, cut, ELECTION_MS, move, type Scene } from "./failover_events.ts";
 import { type Machine, peerUrlOf, SNAPSHOT_COUNT, TICK_MS } from "./machine.ts";
-import type { World } from "./world.ts";
 
 /** The longest call. After a lost or overtaken append, a stalled follower reports its receipt with the next heartbeat. */
 const PROMPT_MS = 3 * TICK_MS;
@@ -36,7 +35,6 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     const { world, leader, follower } = scene;
     whileStalled(scene, follower, () => {
       scene.wait(scene.random.between(0, ELECTION_MS));
-      scene.excuse(follower, LOST_LINK, PAUSE_MS);
       world.network.reset(follower.name, leader.name);
       call(scene, follower, HAND_OVER_MS);
     });
@@ -60,7 +58,7 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     const gapMs = random.between(0, ELECTION_MS);
     const cutLink = (): () => void => {
       // One of the two is cut off from the next leader, unless that is the third.
-      for (const machine of [leader, follower]) scene.excuse(machine, "it was cut off", 2 * STALL_MS);
+      for (const machine of [leader, follower]) scene.markFaulty(machine);
       return cut(scene, leader, [follower]);
     };
     let restore = random.chance(0.5) ? cutLink() : undefined;
@@ -75,13 +73,12 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
   "a former leader stalls, and its tail is replaced"(scene) {
     const { world, leader, follower, third } = scene;
     const restore = cut(scene, leader, [follower, third]);
-    scene.excuse(leader, "it was cut off", ELECTION_MS);
+    scene.markFaulty(leader);
     begin(world, leader, KV.method.put, { key: KEY }, () => {});
     const hasSuccessor = (): boolean => [follower, third].includes(world.leaderMachine()!);
     world.scheduler.runUntilDone(hasSuccessor, Infinity, 5);
     whileStalled(scene, leader, () => {
       restore();
-      scene.excuse(leader, "it was cut off", RECONNECTION_MS);
       callFor(scene, third, RECONNECTION_MS, HAND_OVER_MS);
     });
   },
@@ -115,7 +112,7 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     process.cannotReadWal = true;
     whileStalled(scene, follower, () => {
       callFor(scene, follower, scene.random.between(0, ELECTION_MS), PROMPT_MS);
-      scene.excuse(follower, "it was cut off", STALL_MS + RECOVERY_MS);
+      scene.markFaulty(follower);
       process.unheardBy = [follower.memberId];
       putMany(scene, leader, world.setup.catchUpEntries + 2 * SNAPSHOT_COUNT);
       process.unheardBy = undefined;
@@ -160,6 +157,7 @@ function whileStalled(scene: Scene, machine: Machine, during: () => void, servin
   const ending = random.pick(Object.keys(ENDINGS));
   world.coverage.count(`stalls that ended with: ${ending}`);
   world.story.tell(() => `the stall of ${machine.name} ends with: ${ending}`);
+  if (ending !== "the disk recovers") scene.markFaulty(machine);
   ENDINGS[ending](machine, scene);
   scheduler.runUntil(Math.max(endMs, scheduler.nowMs) + PAUSE_MS);
   machine.healDisk();
@@ -176,7 +174,7 @@ function whileStalled(scene: Scene, machine: Machine, during: () => void, servin
 function fallBehind(scene: Scene, cause: () => void): void {
   const { world, leader, follower } = scene;
   whileStalled(scene, follower, () => {
-    scene.excuse(follower, "it was behind", STALL_MS + RECOVERY_MS);
+    scene.markFaulty(follower);
     cause();
     callFor(scene, leader, BEHIND_MS, PROMPT_MS);
     const startMs = world.scheduler.nowMs;
@@ -199,27 +197,14 @@ function callFor(scene: Scene, machine: Machine, durationMs: number, limitMs: nu
   }
 }
 
-/**
- * After a power loss, a peer opens its streams from that member again only once they have timed out. Until then, appends
- * travel in separate requests, which overtake each other. A stalled follower then gets one message per heartbeat, and a
- * message of the simulation holds only about two entries.
- */
-function awaitsLeadersStreams(world: World, machine: Machine): boolean {
-  const leader = world.leaderMachine();
-  if (leader === undefined || leader === machine) return false;
-  if (machine.diskState.stalledUntilMs <= world.scheduler.nowMs) return false;
-  return world.scheduler.nowMs < leader.lastPowerLossMs + world.setup.peerTimeoutMs + ELECTION_MS;
-}
-
 function call(scene: Scene, machine: Machine, limitMs: number): void {
   const { world, random } = scene;
   const name = random.pick(Object.keys(CALLS));
   const startMs = world.scheduler.nowMs;
-  const allowedMs = awaitsLeadersStreams(world, machine) ? Math.max(limitMs, HAND_OVER_MS) : limitMs;
   const isDone = CALLS[name](scene, machine);
   const tookMs = world.scheduler.nowMs - startMs;
   world.coverage.count("judged: calls during a stall");
-  if (isDone && tookMs <= allowedMs) return;
+  if (isDone && tookMs <= limitMs) return;
   world.violation(
     `a ${name} at ${machine.name} ${isDone ? "takes" : "fails after"} ${tookMs.toFixed(0)} ms in a stall`,
   );

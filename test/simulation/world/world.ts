@@ -72,8 +72,6 @@ export class World {
   readonly committedRequests = new CommittedRequests(this);
   /** By member ID. */
   readonly storedLogs = new Map<bigint, StoredLog>();
-  /** The processes that have won an election, in order. */
-  readonly leaders: { readonly process: Process; readonly sinceMs: number }[] = [];
   /** A process gives Raft an entry. */
   onPropose: ((process: Process, data: Uint8Array) => void) | undefined;
   readonly workload: Workload;

@@ -5,6 +5,7 @@ import { KV, type RangeResponse } from "../../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../../src/client/mod.ts";
 import type { CommandResult, Process } from "../../os/mod.ts";
 import { prefixRange } from "../clients.ts";
+import { isOutputExplained, mayInterrupt } from "../errors.ts";
 import type { Site } from "../site.ts";
 import { APP_PREFIX } from "../tenants.ts";
 import type { Scene } from "./event.ts";
@@ -46,8 +47,10 @@ export async function rollBack(scene: Scene): Promise<void> {
   const { code, stdout, stderr } = result;
   const isFinished = code === 0 || (code !== undefined && stdout.includes("Finished in"));
   site.coverage.count(`rollback: ${code === undefined ? "killed" : `exit code ${code}`}`);
-  if ((code !== undefined || killMs === COMMAND_MS) && !isFinished && !site.excuses("failed request")) {
-    site.fail("command", `a rollback fails in a calm cluster: ${stderr}`);
+  const hangs = code === undefined && killMs === COMMAND_MS;
+  if (hangs && !mayInterrupt(site)) site.fail("command", "a rollback does not end in a calm cluster");
+  if (code !== undefined && !isFinished && !isOutputExplained(site, stderr)) {
+    site.fail("command", `a rollback fails: ${stderr}`);
   }
   const found = (await rivalWrite)?.before;
   if (found === undefined) return;

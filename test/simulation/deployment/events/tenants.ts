@@ -4,6 +4,7 @@ import { utf8 } from "../../../../src/base/bytes.ts";
 import { KV } from "../../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../../src/client/mod.ts";
 import { prefixRange } from "../clients.ts";
+import { isExplained } from "../errors.ts";
 import { LIMITED_PREFIX, SMALL_LIMITS, SMALL_PREFIX } from "../tenants.ts";
 import type { Event, Scene } from "./event.ts";
 import { rollBack } from "./rollback.ts";
@@ -53,11 +54,8 @@ async function burst({ site, random, machine }: Scene): Promise<void> {
     }
   }));
   await site.call(machine, KV.deleteRange, { key });
-  const error = responses.find((response) => response instanceof EtcdError);
-  if (error === undefined || site.excuses(error.status === "RESOURCE_EXHAUSTED" ? "shortage" : "failed request")) {
-    return;
-  }
-  site.fail("refused", `a call of a burst to ${machine.name} fails: ${error.message}`);
+  const error = responses.filter((response) => response instanceof EtcdError).find((one) => !isExplained(site, one));
+  if (error !== undefined) site.fail("refused", `a call of a burst to ${machine.name} fails: ${error.message}`);
 }
 
 export const TENANTS: readonly Event[] = [

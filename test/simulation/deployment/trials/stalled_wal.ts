@@ -3,7 +3,7 @@
  * and the backup loses nothing and stays on its timeline, also if the power then goes.
  */
 
-import { expectedFailureName } from "../../expected_failures.ts";
+import { expectedFailureOf } from "../../../harness/known_faults.ts";
 import { startCommand } from "../../os/mod.ts";
 import { DATA_DIRECTORY, WAL_PATHS } from "../machine.ts";
 import { Archive, URL } from "./archive.ts";
@@ -52,7 +52,7 @@ export async function stalledWal(rig: Rig): Promise<void> {
     const restored = await archive.restore([]);
     if (typeof restored === "string") {
       rig.check(restored.includes("several timelines were live"), `a restore fails: ${restored}`);
-      site.coverage.count(expectedFailureName("A restore cannot choose a timeline"));
+      site.coverage.count(expectedFailureOf("A restore cannot choose a timeline"));
     }
     await site.sleep(CHOICE_MS);
   }
