@@ -43,6 +43,7 @@ const BAD_LINES = [
   ["describe", ".only", "('x', () => {})"],
   ["expect(performance", ".now() - startMs).toBeLessThan(500)"],
   ["const before = process", ".cpuUsage();"],
+  ["const delayMs = Math", ".random();"],
 ].map((parts) => parts.join(""));
 
 test("each thing that must not be in a file is found, with its place", () => {

@@ -7,6 +7,8 @@ interface Rule {
   readonly files?: RegExp;
 }
 
+const GATE_TESTS = /^test\/.*(?<!\.nightly)\.test\.tsx?$/;
+
 export const REPOSITORY_RULES: readonly Rule[] = [
   {
     name: "a path of somebody's machine",
@@ -29,10 +31,15 @@ export const REPOSITORY_RULES: readonly Rule[] = [
     files: /^test\/(?!runner\/test_with\.ts$)/,
   },
   {
-    name: "a measurement of time in `npm test`; count operations, or use a simulated clock",
+    name: "a measurement of time in a test of `.ci/run`; count operations, or use a simulated clock",
     pattern:
       /\b(?:performance|Date)\.now\(\) - [a-z]|\bprocess\.(?:cpuUsage|hrtime|resourceUsage)\b|\bBun\.nanoseconds\b/,
-    files: /^test\/.*(?<!\.sweep|\.nightly)\.test\.tsx?$/,
+    files: GATE_TESTS,
+  },
+  {
+    name: "a random number without a seed in a test of `.ci/run`",
+    pattern: /(?<!["'][^"']*)\b(?:Math\.random|randomInt)\b/,
+    files: GATE_TESTS,
   },
 ];
 

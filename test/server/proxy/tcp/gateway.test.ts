@@ -28,7 +28,7 @@ async function startGateway(ports: readonly number[], options: Partial<TcpGatewa
     endpoints: ports.map((port) => ({ host: "127.0.0.1", port, priority: 0, weight: 0 })),
     retryDelayMs: 60_000,
     connectionsMax: 100,
-    random: Math.random,
+    random: () => 0.5,
     ...options,
   });
   cleanups.push(() => gateway.stop());
