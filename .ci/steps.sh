@@ -1,11 +1,11 @@
-# Runs the steps of .ci/run, .ci/nightly and .ci/release, which source this file.
+# Runs the steps of the scripts in this folder, which source this file.
 #
 #   .ci/run                 all steps
-#   .ci/run lint interop    only these, without `install` unless it is named
+#   .ci/run lint interop    only these
 #   .ci/run --list          the names of the steps
 #
-# A step is a function step_NAME, and passes if it exits with 0. No step runs twice. CI_SEED repeats an earlier run's
-# seed. The log of every step is kept in .cache/ci.
+# A step is a function step_NAME, and passes if it exits with 0. No step runs twice. The log of every step is kept in
+# .cache/ci. A job is a step that needs no other, and whose result is recorded for .ci/status.
 set -uo pipefail
 # With job control, setsid would fork and report success at once.
 set +m
@@ -17,11 +17,12 @@ export PATH="$PWD/node_modules/.bin:$PATH"
 export KEELSON_NO_SKIP=1
 # No test may ask the instance metadata service of this machine for credentials.
 export AWS_EC2_METADATA_DISABLED=true
+# These would change what a step tests. The steps that need one set it themselves.
+unset ETCD_FRONT_THREADS KEELSON_RING KEELSON_SEED KEELSON_CONCLUSIVE
 
 FAILURE_LINES=200
 # The result lines of test/runner and of test:release, without the details below them.
 CASE_LINES='^(ok|FAIL|skip|inconclusive):? '
-SIMULATION_OUTPUT=.cache/ci/simulation.txt
 
 passed=0
 failed=()
@@ -41,38 +42,48 @@ lock_checkout() {
   exit 2
 }
 
-apt_install() { set_up apt-get update && set_up apt-get install -y --no-install-recommends "$@"; }
+apt_install() {
+  dpkg-query --show --showformat '${db:Status-Status}\n' "$@" 2>&1 | grep -qvx installed || return 0
+  set_up apt-get update && set_up apt-get install -y --no-install-recommends "$@"
+}
+
+# npm keeps a copy of what it has installed, so an older copy means that the packages have changed since.
+install_packages() { [ node_modules/.package-lock.json -nt package-lock.json ] || set_up npm ci; }
 
 interop() { npm run --silent test:interop -- --seed "$CI_SEED" --jobs 2 "$@"; }
 robustness() { npm run --silent test:robustness -- --seed "$CI_SEED" "$@"; }
 drill() { npm run --silent test:drill -- --jobs 2 "$@"; }
+results() { bun test/runner/results/main.ts "$@"; }
 sim() { npm run --silent sim -- "$@"; }
 with_fronts() { ETCD_FRONT_THREADS=2 "$@"; }
 on_deno() { interop --subject "$PWD/node_modules/.bin/deno run -A $PWD/src/main.ts" "$@"; }
 
-# The simulation prints one summary for each of its three worlds. Only the failed seeds count here.
-simulate() {
-  sim "$@" | tee $SIMULATION_OUTPUT
-  [ "$(grep -c ' simulated hours: 0 failed, ' $SIMULATION_OUTPUT)" -eq 3 ]
+# Prints the path of the file that users download, whose machine code differs slightly from that of dist/keelson. The
+# release is built first, unless that of this commit exists.
+released_executable() {
+  local directory
+  directory=$PWD/.cache/ci/released/$(git rev-parse HEAD)
+  if [ ! -e "$directory/keelson" ] || [ ! -e dist/release/SHA256SUMS ]; then
+    { apt_install libc6-arm64-cross qemu-user-static && npm run --silent release; } >&2 &&
+      rm -rf "${directory%/*}" && mkdir -p "$directory" &&
+      tar -xzf dist/release/keelson-[0-9]*-linux-x64.tar.gz -C "$directory" --strip-components=1 || return
+  fi
+  echo "$directory/keelson"
+}
+# on_released SUITE ARGUMENTS: runs a suite of real processes on that file.
+on_released() {
+  local executable
+  executable=$(released_executable) && "$@" --subject "$executable"
 }
 
-# Whether the last `simulate` has met enough faults. A failure is an alarm about the search, not about the product.
-step_minimums() {
-  grep '^met too seldom: ' $SIMULATION_OUTPUT
-  [ "$(grep -c ' failed, 0 kinds met too seldom; ' $SIMULATION_OUTPUT)" -eq 3 ]
-}
-
-# prepare TIER: installs and builds the outside programs that the cases of this tier need.
-prepare() { interop --tier "$1" --prepare && robustness --tier "$1" --prepare; }
-
-step_install() { set_up npm ci; }
+is_chosen() { [[ ${#chosen[@]} -eq 0 || " ${chosen[*]} " == *" $1 "* ]]; }
 
 # start NAME MINUTES: starts a step in the background. It is killed, and fails, when the time is over.
 start() {
   case $mode in
     list) echo "$1" ;;
     run)
-      [[ ${#chosen[@]} -eq 0 || " ${chosen[*]} " == *" $1 "* ]] || return 0
+      is_chosen "$1" || return 0
       setsid timeout --kill-after 10 "$2m" bash "$script" --step "$1" "$logs/$1.log" >"$logs/$1.log" 2>&1 </dev/null &
       process_ids[$1]=$!
       start_times[$1]=$(date +%s)
@@ -114,6 +125,22 @@ step() {
   finish "$1"
 }
 
+# job NAME MINUTES: runs a step, and records its result. A case that a starved machine has left without a verdict fails.
+job() {
+  if [ "$mode" = list ]; then
+    echo "$1"
+    return
+  fi
+  is_chosen "$1" || return 0
+  local subject verdict=passed
+  if ! { install_packages && subject=$(results subject); }; then
+    failed+=("$1")
+    return 1
+  fi
+  KEELSON_CONCLUSIVE=1 step "$@" || verdict=failed
+  results record "${script##*/}/$1" $verdict "$CI_SEED" "$subject" || failed+=("$1")
+}
+
 indent() { sed 's/^/    /'; }
 
 # The last lines name every retry, expected failure, inconclusive case and failure, and count the steps.
@@ -123,7 +150,7 @@ summarize() {
   (cd "$logs" && grep -aHo 'expected failure: .*' -- *.log | sort -u)
   (cd "$logs" && grep -aH '^inconclusive ' -- *.log) | cut -c 1-200 |
     awk '{ print } END { print NR " inconclusive" }'
-  for name in "${failed[@]}"; do echo "failed: $name; to repeat it: CI_SEED=$CI_SEED .ci/${script##*/} $name"; done
+  for name in "${failed[@]}"; do echo "failed: $name; to repeat it: ${SEED_SETTING:-}.ci/${script##*/} $name"; done
   echo "$passed passed, ${#failed[@]} failed"
   [ ${#failed[@]} -eq 0 ]
 }
@@ -150,7 +177,7 @@ main() {
     exit 2
   done
   lock_checkout
-  export CI_SEED=${CI_SEED:-$(date +%s)}
+  export CI_SEED
   if [[ ! $CI_SEED =~ ^[1-9][0-9]*$ ]]; then
     echo "CI_SEED must be a positive integer, not \"$CI_SEED\"" >&2
     exit 2

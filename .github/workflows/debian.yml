@@ -67,7 +67,9 @@ jobs:
         uses: actions/upload-artifact@v6
         with:
           name: logs-${{ inputs.name }}
-          path: .cache/ci/*/*.log
+          path: |
+            .cache/ci/*/*.log
+            .ci/results
           include-hidden-files: true
           if-no-files-found: ignore
           overwrite: true

@@ -9,12 +9,31 @@ permissions:
   contents: read
 
 jobs:
-  nightly:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      jobs: ${{ steps.list.outputs.jobs }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: list
+        run: |
+          for tier in nightly search; do
+            ".ci/$tier" --list | jq --raw-input --arg tier "$tier" '{ tier: $tier, name: . }'
+          done | echo "jobs=$(jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
+
+  job:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        include: ${{ fromJSON(needs.list.outputs.jobs) }}
     uses: ./.github/workflows/debian.yml
     with:
-      name: nightly
-      command: .ci/nightly
-      minutes: 240
+      name: ${{ matrix.tier }}-${{ matrix.name }}
+      command: .ci/${{ matrix.tier }} ${{ matrix.name }}
+      minutes: 90
 
   build:
     uses: ./.github/workflows/debian.yml

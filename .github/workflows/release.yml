@@ -12,7 +12,7 @@ jobs:
     uses: ./.github/workflows/debian.yml
     with:
       name: build
-      command: .ci/release install tools packages
+      command: npm ci && .ci/status && .ci/release packages
       minutes: 150
       builds-release: true
 

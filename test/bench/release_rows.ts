@@ -4,8 +4,8 @@
  *
  * The rows `release-put`, `release-get`, `release-txn`, `release-compact`, `release-renewal`, `release-watch`,
  * `release-connect` and `release-connect-json` compare a single member with the last release, which is built from the
- * repository's history. The run fails if the median ratio of a row exceeds 1.05, or 1.10 for Connect. Single rounds
- * differ by about 3 %, so `.ci/release` runs nine. `release-leader-put` and `release-follower-put` compare two clusters
+ * repository's history. The run exits with 1 if the median ratio of a row exceeds 1.05, or 1.10 for Connect. Single
+ * rounds differ by about 3 %, so `.ci/report` runs nine. `release-leader-put` and `release-follower-put` compare two clusters
  * of three in the same way: the puts go to that member, and only its CPU time counts.
  *
  *   npm run bench -- --only release-put,release-get --rounds 5

@@ -1,17 +1,16 @@
-/** The lives that CI repeats: short ones that cover the common events, and those that have found a fault. */
-import type { CaseDescription } from "../runner/mod.ts";
+/** The lives that `.ci/nightly` repeats: short ones that cover the common events, and those that have found a fault. */
 import { type Plan, planOf, withSteps } from "./plan.ts";
 import type { Feature } from "./setup.ts";
 
-export interface Kept extends Pick<CaseDescription, "about" | "nightly"> {
+export interface Kept {
+  /** What it is kept for. */
+  readonly about: string;
   readonly seed: number;
   /** Options that the seed draws, and that would hide what the life was kept for. */
   readonly without?: readonly Feature[];
   /** The names let a test notice when a new event has taken the place of one of these. */
   readonly steps: Readonly<Record<number, string>>;
 }
-
-const NO_TIME = ".ci/run has time for only two lives";
 
 export const KEPT: readonly Kept[] = [
   {
@@ -26,46 +25,39 @@ export const KEPT: readonly Kept[] = [
     about: "self-managing, with a secret and a WAL volume",
   },
   {
-    nightly: NO_TIME,
     seed: 2,
     without: ["small memory"],
     steps: { 4: "kill", 5: "backup restore", 6: "backup restore" },
     about: "a second restore from the first cluster reused revisions",
   },
   {
-    nightly: NO_TIME,
     seed: 10,
     without: ["small memory", "no locks"],
     steps: { 11: "power loss", 12: "resize", 13: "rollback", 14: "greedy tenant" },
     about: "a new member raised NOSPACE",
   },
   {
-    nightly: NO_TIME,
     seed: 1,
     steps: { 6: "greedy tenant", 7: "offline defragmentation", 9: "offline defragmentation", 11: "burst", 12: "kill" },
     about: "a file kept compacted values; a tenant stopped the others; a burst was refused; a restart raised NOSPACE",
   },
   {
-    nightly: NO_TIME,
     seed: 30150,
     without: ["small memory", "no locks"],
     steps: { 1: "kill", 2: "cloned machine", 3: "returning disks" },
     about: "a majority returns with old disks, of which only one has writes that the recovered data lacks",
   },
   {
-    nightly: NO_TIME,
     seed: 342,
     steps: { 6: "churn", 7: "burst", 9: "rollback" },
     about: "the packaged defaults: the member compacts by itself, and no request fails",
   },
   {
-    nightly: NO_TIME,
     seed: 488,
     steps: { 9: "kill", 10: "recover", 11: "rollback", 12: "rollback" },
     about: "without locks: two rollbacks meet a recovery",
   },
   {
-    nightly: NO_TIME,
     seed: 516,
     steps: {
       4: "snapshot restore",

@@ -7,7 +7,7 @@
  *   --pairs            first run those lives and episodes, of the seeds from N on, that meet the pairs never met
  *   --jobs N           run this many lives side by side (default 1)
  *   --seeds A,B        run exactly these lives
- *   --tier ci|nightly  run the lives of kept.ts
+ *   --kept             run the lives of kept.ts
  *   --steps 3,4,9      run only these steps of the life
  *   --without A,B      do not draw these options of setup.ts, such as "no locks"
  *   --subject COMMAND  test another executable
@@ -51,7 +51,7 @@
  *   npm run test:drill -- --pairs --jobs 2            # the lives that meet the missing pairs, two side by side
  *   npm run test:drill -- --seed 104 --steps 3,4,9    # only these events of one life; --plan lists them
  *   npm run test:drill -- --without "no locks"        # lives that do not draw this option of test/drill/setup.ts
- *   npm run test:drill -- --tier ci                   # the lives kept in test/drill/kept.ts; also --tier nightly
+ *   npm run test:drill -- --kept                      # the lives kept in test/drill/kept.ts
  *   npm run test:drill -- --soak 90                   # steady load: memory, descriptors, files and p99 must stay flat
  *
  * A failure prints its story as commands, after up to `--shrink` minutes of removing events. When you have fixed the
@@ -68,15 +68,7 @@
 import { basename, join, resolve } from "node:path";
 import { readOptions, refuse } from "../harness/options.ts";
 import { programPath } from "../interop/tools.ts";
-import {
-  builtExecutable,
-  CACHE_ROOT,
-  hardenedExecutable,
-  jitExecutable,
-  onPath,
-  ROOT_USER,
-  tierOf,
-} from "../runner/mod.ts";
+import { builtExecutable, CACHE_ROOT, hardenedExecutable, jitExecutable, onPath, ROOT_USER } from "../runner/mod.ts";
 import { isInconclusiveForbidden } from "../runner/starvation.ts";
 import { Coverage } from "./coverage.ts";
 import { Isolation, type Outcome } from "./isolation.ts";
@@ -98,7 +90,7 @@ const flags = readOptions({
   pairs: { type: "boolean" },
   jobs: { type: "string", default: "1" },
   seeds: { type: "string" },
-  tier: { type: "string" },
+  kept: { type: "boolean" },
   steps: { type: "string" },
   without: { type: "string" },
   subject: { type: "string" },
@@ -118,13 +110,12 @@ const listedSeeds = flags.seeds?.split(",").map((seed) => numberOf("seeds", seed
 const steps = flags.steps?.split(",").filter((step) => step !== "").map((step) => numberOf("steps", step));
 const without = (flags.without?.split(",") ?? [])
   .map((name) => isOption(name) ? name : refuse(`--without takes options of setup.ts, not "${name}"`));
-if (![undefined, "ci", "nightly"].includes(flags.tier)) refuse(`--tier is ci or nightly, not "${flags.tier}"`);
 if (!Number.isInteger(jobCount) || jobCount === 0) refuse(`--jobs takes a whole number from 1, not "${flags.jobs}"`);
 if (flags.hardened && flags.subject !== undefined) {
   refuse("--hardened chooses the executable, so it excludes --subject");
 }
-if (flags.pairs && (flags.tier ?? flags.seeds ?? flags.steps ?? flags.without ?? flags.soak) !== undefined) {
-  refuse("--pairs chooses the lives, so it excludes --tier, --seeds, --steps, --without and --soak");
+if (flags.pairs && (flags.kept ?? flags.seeds ?? flags.steps ?? flags.without ?? flags.soak) !== undefined) {
+  refuse("--pairs chooses the lives, so it excludes --kept, --seeds, --steps, --without and --soak");
 }
 
 /** Another executable has a file of its own. */
@@ -163,7 +154,7 @@ function planWithSteps(seed: number): Plan {
 
 /** Undefined if seeds follow each other until the time is over. */
 function listedPlans(): Plan[] | undefined {
-  if (flags.tier !== undefined) return KEPT.filter((kept) => tierOf(kept) === flags.tier).map(planOfKept);
+  if (flags.kept) return KEPT.map(planOfKept);
   if (listedSeeds !== undefined) return listedSeeds.map(planWithSteps);
   if (minutes !== Infinity && !flags.plan) return undefined;
   return flags.pairs ? [] : [planWithSteps(firstSeed)];

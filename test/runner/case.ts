@@ -11,7 +11,9 @@ export interface CaseDescription {
   readonly about: string;
   /** More names by which --only selects it. */
   readonly aliases?: readonly string[];
-  /** Moves the case from `.ci/run` to `.ci/nightly`. The value is the reason, such as "takes two minutes". */
+  /** Moves the case from `.ci/nightly` to `.ci/run`. It must be short, and depend on no race and no clock. */
+  readonly isGate?: true;
+  /** Why the case is not in `.ci/run`. */
   readonly nightly?: string;
   /** Moves the case to `.ci/release`, because it is slow and seldom fails. The value is the reason. */
   readonly release?: string;
@@ -23,9 +25,9 @@ export interface CaseDescription {
   readonly timeoutMs?: number;
 }
 
-export function tierOf({ nightly, release }: Pick<CaseDescription, "nightly" | "release">): string {
+export function tierOf({ isGate, release }: CaseDescription): string {
   if (release !== undefined) return "release";
-  return nightly === undefined ? "ci" : "nightly";
+  return isGate ? "ci" : "nightly";
 }
 
 /** The file that exports each case, relative to the directory of its suite. */
@@ -46,6 +48,8 @@ export async function findCases<Case extends CaseDescription>(directory: string)
   const cases = [...found].sort((a, b) => a.name < b.name ? -1 : 1);
   const repeated = cases.find(({ name }, index) => name === cases[index + 1]?.name);
   if (repeated !== undefined) throw new Error(`two cases in ${directory} are called ${repeated.name}`);
+  const timed = cases.find(({ isGate, isTimed }) => isGate && isTimed);
+  if (timed !== undefined) throw new Error(`${timed.name} judges by real time, so it cannot be in the gate`);
   return cases;
 }
 

@@ -25,8 +25,8 @@ async function failAfterStall(error: () => Error): Promise<never> {
 
 const pass = async () => {};
 const cases: Omit<Case, "about">[] = [
-  { name: "passes", run: pass },
-  { name: "slow", nightly: "takes long", run: pass },
+  { name: "passes", isGate: true, run: pass },
+  { name: "slow", run: pass },
   { name: "slower", release: "takes longer", run: pass },
   {
     name: "loses",

@@ -13,7 +13,7 @@
  * variants.ts, program_options.ts, packages.ts, cache.ts. test_with.ts gives the tests of `npm test` the same
  * visible skip.
  */
-export { type CaseDescription, findCases, tierOf, withEvidence } from "./case.ts";
+export { type CaseDescription, findCases, withEvidence } from "./case.ts";
 export type { Assignment } from "./case_process.ts";
 export { CACHE_ROOT, PROJECT_DIRECTORY } from "./cache.ts";
 export { builtExecutable } from "./executable.ts";

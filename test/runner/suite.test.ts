@@ -66,11 +66,17 @@ test("a set-up is tried twice, and the retry is named", async () => {
   });
 });
 
-test("a case is in the CI tier unless it is marked for another", async () => {
+test("a case is in the nightly tier unless it is marked for another", async () => {
   const list = async (tier: string) => (await run(["--list", "--only", "pass*,slow*", "--tier", tier])).lines;
-  expect(await list("ci")).toEqual(["passes an example"]);
-  expect(await list("nightly")).toEqual(["slow an example [nightly: takes long]"]);
+  expect(await list("ci")).toEqual(["passes an example [ci]"]);
+  expect(await list("nightly")).toEqual(["slow an example [nightly]"]);
   expect(await list("release")).toEqual(["slower an example [release: takes longer]"]);
+});
+
+test("the parts of a selection have each case once", async () => {
+  const list = async (...args: string[]) => (await run(["--list", ...args])).lines;
+  const [whole, first, second] = await Promise.all([list(), list("--part", "1/2"), list("--part", "2/2")]);
+  expect([first.length > 0, second.length > 0, [...first, ...second].sort()]).toEqual([true, true, whole.sort()]);
 });
 
 test("--help prints the head of the main file, and the options", async () => {
@@ -78,7 +84,7 @@ test("--help prints the head of the main file, and the options", async () => {
   expect(await run(["--help"])).toEqual({ code: 0, lines });
 });
 
-test.each([["--onyl", "passes"], ["--only", "nothing"], ["--tier", "weekly"], ["--jobs", "0"]])(
+test.each([["--onyl", "passes"], ["--only", "nothing"], ["--tier", "weekly"], ["--jobs", "0"], ["--part", "3/2"]])(
   "%s %s is refused",
   async (flag, value) => {
     expect(await run([flag, value])).toEqual({ code: 2, lines: [] });

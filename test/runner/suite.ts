@@ -23,6 +23,7 @@ const EXIT_USAGE = 2;
 export const COMMON_OPTIONS = {
   only: { type: "string" },
   tier: { type: "string" },
+  part: { type: "string" },
   list: { type: "boolean" },
   prepare: { type: "boolean" },
   subject: { type: "string" },
@@ -62,10 +63,8 @@ export async function runSuite<Case extends CaseDescription>(suite: Suite<Case>)
     const chosen = select(suite.cases, suite.flags);
     if (!suite.flags.list) return await runChosen(suite, chosen);
     for (const test of chosen) {
-      const reason = test.release ?? test.nightly;
-      console.log(
-        `${test.name.padEnd(22)} ${test.about}${reason === undefined ? "" : ` [${tierOf(test)}: ${reason}]`}`,
-      );
+      const reason = test.release === undefined ? "" : `: ${test.release}`;
+      console.log(`${test.name.padEnd(22)} ${test.about} [${tierOf(test)}${reason}]`);
     }
     return 0;
   } catch (error) {
@@ -75,7 +74,7 @@ export async function runSuite<Case extends CaseDescription>(suite: Suite<Case>)
   }
 }
 
-function select<Case extends CaseDescription>(cases: readonly Case[], { only, tier }: CommonFlags): Case[] {
+function select<Case extends CaseDescription>(cases: readonly Case[], { only, tier, part }: CommonFlags): Case[] {
   if (![undefined, "ci", "nightly", "release"].includes(tier)) {
     throw new UsageError("--tier must be ci, nightly or release");
   }
@@ -86,8 +85,16 @@ function select<Case extends CaseDescription>(cases: readonly Case[], { only, ti
     return found;
   });
   const chosen = [...new Set(named ?? cases)].filter((test) => tier === undefined || tier === tierOf(test));
-  if (chosen.length === 0) throw new UsageError("no case is selected");
-  return chosen;
+  const inPart = part === undefined ? chosen : partOf(chosen, part);
+  if (inPart.length === 0) throw new UsageError("no case is selected");
+  return inPart;
+}
+
+/** "2/4" selects the second case, the sixth, and so on. */
+function partOf<Case>(cases: readonly Case[], text: string): Case[] {
+  const [, number, count] = /^([1-9]\d*)\/([1-9]\d*)$/.exec(text)?.map(Number) ?? [];
+  if (!(number <= count)) throw new UsageError(`--part must be like 2/4, not "${text}"`);
+  return cases.filter((_, index) => index % count === number - 1);
 }
 
 function positiveInteger(flag: string, text: string | undefined, fallback: number): number {

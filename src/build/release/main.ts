@@ -41,7 +41,8 @@ else await makeRelease();
 async function makeRelease(): Promise<void> {
   const commit = await readCommit();
   if (commit === undefined) throw new Error("a release is made of a commit, and there is no git repository here");
-  const changes = await $`git status --porcelain`.text();
+  // The results of the checks change while they run, and are no input of the build.
+  const changes = await $`git status --porcelain -- ":(exclude).ci/results"`.text();
   if (changes !== "") throw new Error(`a release is made of a commit: commit these changes, or undo them:\n${changes}`);
   // The only time in the files is the commit's.
   const date = new Date(Number(await $`git log -1 --format=%ct`.text()) * 1000);

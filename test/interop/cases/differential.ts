@@ -7,6 +7,7 @@ import type { Case, Context } from "../context.ts";
 
 /** The longest a run of 100,000 operations may take on a slow machine. */
 const TIMEOUT_MS = 20 * 60_000;
+const SHORT_OPERATION_COUNT = 10_000;
 /** The run with a small cache has this share of the operations, since each takes longer. */
 const SMALL_CACHE_SHARE = 1 / 10;
 /** Enough for several checkpoints between two restarts. */
@@ -21,6 +22,13 @@ export const differential: Case = {
   isTimed: true,
   about: "a long random sequence of requests, restarts inside it, answered as etcd answers it",
   run: (context) => compareWithEtcd(context, context.settings.subject, context.settings.operations),
+};
+
+export const differentialShort: Case = {
+  name: "differential_short",
+  isGate: true,
+  about: "a short sequence of that kind, in which no lease can expire",
+  run: (context) => compareWithEtcd(context, context.settings.subject, SHORT_OPERATION_COUNT, "--untimed"),
 };
 
 export const differentialSmallCache: Case = {

@@ -13,6 +13,7 @@ const IGNORED = "the index file does not match the database";
 
 export const indexFile: Case = {
   name: "index_file",
+  isGate: true,
   about: "etcd works on a directory with an index file; the index is used only while the database is unchanged",
   async run(context) {
     const dataDirectory = join(context.directory, "data");

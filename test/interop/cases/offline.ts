@@ -9,6 +9,7 @@ const PUTS = 50;
 
 export const offline: Case = {
   name: "offline",
+  isGate: true,
   about: "the database of a stopped member, opened with etcd's tools: it holds everything, and a change in it counts",
   async run(context) {
     await lookAndChange(context);

@@ -20,6 +20,7 @@ const FOLDERS: readonly Folder[] = [
 
 export const raft: Case = {
   name: "raft",
+  isGate: true,
   about: "the scripts that etcd's raft is tested with, byte for byte",
   async run() {
     const directory = await raftModuleDirectory();

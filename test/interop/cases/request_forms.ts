@@ -24,6 +24,7 @@ import type { ServerKind } from "../process.ts";
 
 export const requestForms: Case = {
   name: "request_forms",
+  isGate: true,
   about: "each kind of call, in each form of HTTP/1.0, 1.1 and 2, has etcd's response and stores what etcd stores",
   run: (context) => compare(context, "alone"),
 };

@@ -4,6 +4,7 @@ import type { Case } from "../context.ts";
 
 export const transport: Case = {
   name: "transport",
+  isGate: true,
   about: "malformed protobuf, unknown methods, wrong content types, broken frames: etcd's status and text",
   async run(context) {
     const [etcd, subject] = await context.startBoth();

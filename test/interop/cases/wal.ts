@@ -17,6 +17,7 @@ const COMMANDS = [
 
 export const wal: Case = {
   name: "wal",
+  isGate: true,
   about: "the log read by etcd's own WAL package and by etcd-dump-logs, entry for entry as etcd's",
   async run(context) {
     const servers = await context.startBoth();

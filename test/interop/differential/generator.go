@@ -736,6 +736,9 @@ func (g *generator) scenario() error {
 	if name == "lease-expiry" && !g.flip(4) {
 		name = "lock-queue" // Expiry takes seconds.
 	}
+	if g.options.untimed && (name == "lease-short" || name == "lease-expiry") {
+		name = "lease-server-id"
+	}
 	_, err := g.executor.do(&step{Kind: kindScenario, Scenario: name, Argument: fmt.Sprint(g.random.IntN(1_000_000))})
 	if err != nil {
 		return err

@@ -34,6 +34,7 @@ type options struct {
 	keepGoing  int
 	access     bool
 	large      bool
+	untimed    bool
 	verbose    bool
 }
 
@@ -53,6 +54,7 @@ func main() {
 	flag.IntVar(&o.keepGoing, "keep-going", 0, "reports up to this many differences before giving up (the states may have diverged by then)")
 	flag.BoolVar(&o.access, "access", false, "several users at once, with access control on and off, instead of one client who may do everything")
 	flag.BoolVar(&o.large, "large-values", false, "most values have 1 to 3 KB, so that they may leave the subject's memory")
+	flag.BoolVar(&o.untimed, "untimed", false, "leaves out the scenarios whose leases last only seconds, so that no result depends on the machine's speed")
 	flag.BoolVar(&o.verbose, "verbose", false, "prints every step")
 	flag.Parse()
 	if o.reference == "" || o.subject == "" || o.directory == "" {

@@ -1,0 +1,43 @@
+/** The text of `.ci/status`. */
+import { type Job, missingAmong, openFailuresOf, resultOf, type Run, TIERS } from "./runs.ts";
+
+export interface Status {
+  readonly lines: readonly string[];
+  readonly isReleasable: boolean;
+}
+
+export function statusOf(jobs: readonly Job[], sources: string): Status {
+  const width = Math.max(...jobs.map((job) => idOf(job).length));
+  const rows = jobs.map((job) => `${idOf(job).padEnd(width)}  ${stateOf(job, sources)}`);
+  const open = jobs.flatMap((job) =>
+    openFailuresOf(job).map((run) => `open failure: ${idOf(job)} ${whenOf(run)}, seed ${run.seed}`)
+  );
+  const missing = missingAmong(jobs, sources);
+  const neededCount = jobs.filter(({ tier }) => TIERS[tier].mustPass).length;
+  const remedies = [
+    ...[...Map.groupBy(missing, ({ tier }) => tier)].map(([tier, ofTier]) =>
+      `to run what is missing: .ci/${tier} ${ofTier.map(({ name }) => name).join(" ")}`
+    ),
+    ...open.length > 0 ? ['to close a failure: .ci/status explain TIER/JOB "its cause, and its fix"'] : [],
+  ];
+  const isReleasable = missing.length === 0 && open.length === 0;
+  const summary = `${isReleasable ? "ready" : "not ready"} for a release: ${neededCount - missing.length} of ` +
+    `${neededCount} needed jobs have passed on sources ${sources}; open failures: ${open.length}`;
+  return { lines: [...rows, "", ...open, ...remedies, summary], isReleasable };
+}
+
+export function idOf({ tier, name }: Job): string {
+  return `${tier}/${name}`;
+}
+
+function stateOf(job: Job, sources: string): string {
+  const result = resultOf(job, sources);
+  if (result !== undefined) return `${result.verdict === "passed" ? "passed " : "FAILED "} ${whenOf(result)}`;
+  const state = TIERS[job.tier].mustPass ? "MISSING" : "not run";
+  const last = job.runs.at(-1);
+  return last === undefined ? state : `${state} (${last.verdict} on other sources ${whenOf(last)})`;
+}
+
+function whenOf({ commit, date }: Run): string {
+  return `at ${commit} on ${date}`;
+}
