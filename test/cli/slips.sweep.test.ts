@@ -216,8 +216,8 @@ test("a flag that is joined to the value of another is reported by a member, and
   expect(() => parseFlags(["--plan-file=p --dry-run"], flagsOf(path))).toThrow("has another flag inside its value");
 });
 
-test("a list of allowed names that restricts nothing is reported", () => {
-  expect(doubtsOf(["--client-cert-allowed-cn=a"])).toMatchObject([{ slip: "ineffective", isSensitive: true }]);
+test("a list of allowed names that restricts nothing is refused, and an empty one is reported", () => {
+  expect(() => doubtsOf(["--client-cert-allowed-cn=a"])).toThrow("restricts nothing");
   const settings = new Settings();
   readFileSettings("tls-san: []\nclient-transport-security: {allowed-cn: []}", settings);
   expect(settings.verdicts.doubts()).toMatchObject([{ slip: "empty", isSensitive: true }]);
