@@ -16,6 +16,7 @@ import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
+import { RunningTime } from "../../io/running_time.ts";
 
 /**
  * The file has one line with three numbers of milliseconds: the configured retention, the time that the archiver has
@@ -40,8 +41,8 @@ export interface RetentionGraceParts {
 }
 
 interface Earlier {
-  /** How long earlier processes have run with the current retention. */
-  readonly ranMs: number;
+  /** How long this and earlier processes have run with the current retention. */
+  readonly ran: RunningTime;
   /** The last retention that was in effect, or 0 if none is known. */
   readonly retentionMs: number;
 }
@@ -49,7 +50,7 @@ interface Earlier {
 export class RetentionGrace {
   readonly #parts: RetentionGraceParts;
   readonly #path: string;
-  readonly #startMs: number;
+  readonly #uptime: RunningTime;
   /** This is undefined until the file has been read. */
   #earlier: Earlier | undefined;
   /** The running time of this process at which the file is written next. */
@@ -58,7 +59,7 @@ export class RetentionGrace {
   constructor(parts: RetentionGraceParts) {
     this.#parts = parts;
     this.#path = `${parts.workDirectory}/${FILE_NAME}`;
-    this.#startMs = parts.clock.monotonicMs();
+    this.#uptime = new RunningTime(parts.clock);
   }
 
   /** The warning about a doubtful retention. It lasts from when the file was read until the retention applies. */
@@ -81,13 +82,13 @@ export class RetentionGrace {
   /** Records the retention and the running time, if that is due. */
   async save(): Promise<void> {
     const { disk, workDirectory, retentionMs } = this.#parts;
-    const ownMs = this.#ownMs;
+    const ownMs = this.#uptime.ms;
     if (ownMs < this.#saveDueMs) return;
     this.#saveDueMs = ownMs + Math.min(ownMs, SAVE_PAUSE_MS_MAX);
     try {
       const earlier = this.#earlier ?? await this.#load();
       const isInEffect = this.#remainingMs === 0;
-      const numbers = [retentionMs, Math.floor(earlier.ranMs + ownMs), isInEffect ? retentionMs : earlier.retentionMs];
+      const numbers = [retentionMs, Math.floor(earlier.ran.ms), isInEffect ? retentionMs : earlier.retentionMs];
       await disk.makeDirectory(workDirectory);
       await writeAtomically(disk, this.#path, `${this.#path}.new`, utf8(`${numbers.join(" ")}\n`));
       if (isInEffect) this.#saveDueMs = Infinity;
@@ -106,11 +107,7 @@ export class RetentionGrace {
   get #remainingMs(): number {
     const { retentionMs, retentionGraceMs } = this.#parts;
     if (!isRetentionShort(retentionMs) && !this.#mayReplaceLonger) return 0;
-    return Math.max(0, retentionGraceMs - (this.#earlier?.ranMs ?? 0) - this.#ownMs);
-  }
-
-  get #ownMs(): number {
-    return this.#parts.clock.monotonicMs() - this.#startMs;
+    return Math.max(0, retentionGraceMs - (this.#earlier?.ran ?? this.#uptime).ms);
   }
 
   /** Reads the file, and warns if the grace has not passed. An invalid file counts as missing. */
@@ -118,7 +115,8 @@ export class RetentionGrace {
     const { disk, log, retentionMs } = this.#parts;
     const bytes = await readSmallFile(disk, this.#path);
     const [, configured, ran, inEffect = 0] = bytes && /^([\d.]+) (\d+) ([\d.]+)\n$/.exec(utf8Text(bytes)) || [];
-    this.#earlier = { ranMs: Number(configured) === retentionMs ? Number(ran) : 0, retentionMs: Number(inEffect) };
+    const ranMs = Number(configured) === retentionMs ? Number(ran) : 0;
+    this.#earlier = { ran: this.#uptime.after(ranMs), retentionMs: Number(inEffect) };
     const { warning } = this;
     if (warning) log.warn(`the archiver ${warning.text}`, { remedy: warning.remedy });
     return this.#earlier;

@@ -8,6 +8,7 @@
  */
 
 import type { Clock } from "../../io/clock.ts";
+import { RunningTime } from "../../io/running_time.ts";
 
 /** The wall clock has jumped if it moves this far against the monotonic clock. */
 export const JUMP_MS_MIN = 2000;
@@ -37,8 +38,8 @@ export class Stretches {
   #all: Stretch[];
   /** The stretches of this process. */
   readonly #own = new WeakSet<Stretch>();
-  /** The monotonic time at which the last stretch began. */
-  #beganMs = 0;
+  /** How long the last stretch has lasted. */
+  #duration!: RunningTime;
 
   constructor(clock: Clock, earlier: readonly Stretch[], revision: number) {
     this.#clock = clock;
@@ -62,7 +63,7 @@ export class Stretches {
 
   /** How far the wall clock has moved against the monotonic clock during the last stretch. */
   get #jumpMs(): number {
-    return Math.round(this.#clock.wallMs() - this.#all.at(-1)!.startMs - (this.#clock.monotonicMs() - this.#beganMs));
+    return Math.round(this.#clock.wallMs() - this.#all.at(-1)!.startMs - this.#duration.ms);
   }
 
   /**
@@ -73,7 +74,7 @@ export class Stretches {
     const last = this.#all.at(-1)!;
     if (revision < last.lastRevision) this.#dropRevisionsAfter(revision);
     last.lastRevision = revision;
-    last.durationMs = Math.round(this.#clock.monotonicMs() - this.#beganMs);
+    last.durationMs = Math.round(this.#duration.ms);
     const wallMs = Math.round(this.#clock.wallMs());
     const jumpMs = this.#jumpMs;
     if (Math.abs(jumpMs) < JUMP_MS_MIN) return wallMs;
@@ -93,7 +94,7 @@ export class Stretches {
   /** Returns the stretch, and the time by its clock, at which the member had run for `ageMs` less than now. */
   ago(ageMs: number): { stretch: Readonly<Stretch>; ms: number } | undefined {
     const last = this.#all.at(-1)!;
-    const runningMs = last.runningMs + this.#clock.monotonicMs() - this.#beganMs - ageMs;
+    const runningMs = last.runningMs + this.#duration.ms - ageMs;
     const stretch = this.#all.findLast((one) => one.runningMs <= runningMs);
     return stretch && { stretch, ms: stretch.startMs + runningMs - stretch.runningMs };
   }
@@ -119,7 +120,7 @@ export class Stretches {
     };
     this.#all.push(stretch);
     this.#own.add(stretch);
-    this.#beganMs = this.#clock.monotonicMs();
+    this.#duration = new RunningTime(this.#clock);
   }
 }
 

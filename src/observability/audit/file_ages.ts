@@ -10,34 +10,34 @@ import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { parseObject } from "../../base/text/json_text.ts";
 import type { Clock } from "../../io/clock.ts";
+import { RunningTime } from "../../io/running_time.ts";
 
 export class FileAges {
   readonly #path: string;
   readonly #clock: Clock;
-  readonly #startMs: number;
-  /** The monotonic time at which each file had the age 0, by the time in its name. Undefined until the first update. */
-  #bornMs: ReadonlyMap<number, number> | undefined;
+  readonly #uptime: RunningTime;
+  /** The age of each file, by the time in its name. Undefined until the first update. */
+  #ages: ReadonlyMap<number, RunningTime> | undefined;
 
   constructor(logPath: string, clock: Clock) {
     this.#path = join(dirname(logPath), `.${basename(logPath)}.ages`);
     this.#clock = clock;
-    this.#startMs = clock.monotonicMs();
+    this.#uptime = new RunningTime(clock);
   }
 
   /** Returns the ages of the files with these times in their names, and saves them. A failure only delays a removal. */
   async update(timesMs: readonly number[]): Promise<number[]> {
-    const known = this.#bornMs ?? await this.#load();
-    const nowMs = this.#clock.monotonicMs();
-    const bornMs = this.#bornMs = new Map(timesMs.map((ms) => [ms, known.get(ms) ?? nowMs]));
-    const ages = timesMs.map((ms) => [ms, Math.floor(nowMs - bornMs.get(ms)!)]);
+    const known = this.#ages ?? await this.#load();
+    this.#ages = new Map(timesMs.map((ms) => [ms, known.get(ms) ?? new RunningTime(this.#clock)]));
+    const ages = timesMs.map((ms) => [ms, Math.floor(this.#ages!.get(ms)!.ms)]);
     await this.#save(ages).catch(() => {});
     return ages.map(([, ageMs]) => ageMs);
   }
 
-  async #load(): Promise<Map<number, number>> {
+  async #load(): Promise<Map<number, RunningTime>> {
     const saved = parseObject(await readFile(this.#path, "utf8").catch(() => "")) ?? {};
     const valid = Object.entries(saved).filter(([, ageMs]) => Number.isSafeInteger(ageMs) && Number(ageMs) >= 0);
-    return new Map(valid.map(([ms, ageMs]) => [Number(ms), this.#startMs - Number(ageMs)]));
+    return new Map(valid.map(([ms, ageMs]) => [Number(ms), this.#uptime.after(Number(ageMs))]));
   }
 
   async #save(ages: readonly number[][]): Promise<void> {
