@@ -92,7 +92,7 @@ export async function originDoubt(
     return foreign(`differs in ${keyText(comparison.key)} from this cluster's revision ${revision}`);
   }
   if (comparison.kind === "agrees" || (identity !== undefined && sharesMark(identity, own))) return undefined;
-  return `Nothing confirms that ${name} is from this cluster, which has no key of its revision ${revision} left to ` +
+  return `Nothing confirms that ${name} is from this cluster, which has no value of its revision ${revision} left to ` +
     "compare. Check --endpoints.";
 }
 

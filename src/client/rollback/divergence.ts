@@ -9,9 +9,9 @@ import { currentRevision, historySource, type Source } from "./source.ts";
 export type Comparison =
   /** `key` proves that the cluster did not have the source's keys. */
   | { readonly kind: "differs"; readonly key: Uint8Array }
-  /** No key differs, and the cluster has at least one of the source's keys with the same create revision. */
+  /** No key differs, and the cluster has at least one of the source's keys unchanged, with its value. */
   | { readonly kind: "agrees" }
-  /** The cluster has no key left that could be compared. */
+  /** No value is left to compare. Create revisions prove nothing, since one script may have seeded two clusters. */
   | { readonly kind: "unknown" };
 
 /**
@@ -31,7 +31,7 @@ export async function compareWithPast(
         own === undefined ? ownRevision === revision : contradicts(own, theirs, revision)
       );
       if (found !== undefined) return { kind: "differs", key: found.key };
-      hasCommonKey ||= page.some(({ before: own }) => own !== undefined && own.create_revision <= revision);
+      hasCommonKey ||= page.some(({ before: own }) => own !== undefined && own.mod_revision <= revision);
     }
     return { kind: hasCommonKey ? "agrees" : "unknown" };
   };

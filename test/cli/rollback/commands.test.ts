@@ -115,7 +115,7 @@ test("another cluster's export, plan or snapshot is refused unless forced", asyn
 test.each([
   // The snapshot is of revision 3, after `put /a 1` and `put /b 1`.
   ["its own past", ["put /a 1", "put /b 1", "put /a 2", "del /b"], undefined],
-  ["its own compacted past", ["put /a 1", "put /b 1", "put /a 2", "del /b", "compaction 5"], undefined],
+  ["its own compacted past", ["put /a 1", "put /b 1", "put /a 2", "put /c 1", "compaction 5"], undefined],
   ["another value", ["put /a 0", "put /b 1", "put /a 2"], "/a"],
   ["a key that it never had", ["put /a 1", "put other 1", "put /a 2"], "/b"],
   ["another value, after a compaction", ["put /a 1", "put /b 0", "put /a 2", "compaction 4"], "/b"],
@@ -133,18 +133,21 @@ test.each([
   }
 });
 
-test("a snapshot that nothing confirms as the cluster's own deletes keys only with --force", async () => {
+test.each([
+  ["none of its keys", ["put other 1", "put /t/own 1", "compaction 3"], "1 deleted"],
+  ["its keys at the same create revisions, but rewritten", ["put /t/a 0", "put /t/a 2", "compaction 3"], "1 to update"],
+])("a snapshot changes a cluster that has %s only with --force", async (_, lines, result) => {
   const snapshot = join(directory, "unconfirmed.db");
   const [source, twin] = [await startServer(), await startServer()];
   try {
     for (const line of ["put /t/a 1", `snapshot save ${snapshot}`]) await runAt(source, line);
-    for (const line of ["put other 1", "put /t/own 1", "compaction 3"]) await runAt(twin, line);
+    for (const line of lines) await runAt(twin, line);
     const line = `rollback --prefix /t/ --yes --from ${snapshot}`;
     expect(await runAt(twin, line)).toMatchObject({
       code: 1,
       error: expect.stringMatching(/Nothing confirms[^]*--force/),
     });
-    expect((await runAt(twin, `${line} --force`)).out).toContain("1 deleted");
+    expect((await runAt(twin, `${line} --force`)).out).toContain(result);
   } finally {
     await Promise.all([source.stop(), twin.stop()]);
   }
