@@ -402,7 +402,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }}: the backup cannot restore any moment of the last 10 minutes"
-          description: "The object store is unreachable, a new base is failing or still uploading, or no archiver is running. See the leader's server log and `keelson backup list`."
+          description: "The object store is unreachable, a new base is failing or still uploading, no archiver is running, or another cluster owns the backup. See `keelson status`, the leader's server log and `keelson backup list`."
 
       # A certificate that has expired is reported by KeelsonProblem or KeelsonWarning.
       - alert: KeelsonCertificateExpires

@@ -8,6 +8,7 @@
 import { timeText } from "../base/text/time_text.ts";
 import { BackupError, DamagedObjectError, NoBackupError, unlessDamaged } from "./error.ts";
 import { encodeJson, FORMAT, type Manifest, readJson } from "./format.ts";
+import { Heads } from "./heads.ts";
 import {
   ARCHIVE_NAME,
   entryPointerName,
@@ -39,6 +40,7 @@ export function lostText({ folder, ms, pointer }: LostTimeline): string {
 
 export class Archive {
   readonly parts: ArchiveParts;
+  readonly heads: Heads;
   /** The folder of the last timeline that was found to have a complete base. */
   #complete = "";
   /** The timeline folders found through pointers, except those that are known to have been removed. */
@@ -50,6 +52,7 @@ export class Archive {
 
   constructor(parts: ArchiveParts) {
     this.parts = parts;
+    this.heads = new Heads(parts);
   }
 
   get address(): string {

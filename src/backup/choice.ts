@@ -6,14 +6,11 @@
  */
 
 import { timeText } from "../base/text/time_text.ts";
-import { type ArchivedTimeline, chooseTimeline } from "../cluster/autopilot/mod.ts";
 import { endingAt, READABLE_ADVICE } from "./ending.ts";
 import { BackupError } from "./error.ts";
-import { LIVE_MS, type Recording, type Span } from "./recording.ts";
+import { chainOf, ownershipOf } from "./ownership.ts";
+import type { Recording, Span } from "./recording.ts";
 import { exactTimeText, isLastReadable, type Target } from "./target.ts";
-
-/** Clocks of archivers may differ by this much before two timelines count as live at the same time. */
-const OVERLAP_MS = 3000;
 
 export interface Choice {
   readonly recording: Recording;
@@ -30,8 +27,24 @@ export function chooseRecording(recordings: readonly Recording[], target: Target
     );
   }
   try {
-    const ordered = inSuccession(isLastReadable(target) ? readable : recordings);
-    if (target.kind === "newest") return { recording: newestRecording(ordered) };
+    const candidates = isLastReadable(target) ? readable : recordings;
+    const { owner, rivals } = ownershipOf(candidates);
+    const mixed = candidates.filter(({ timeline }) => timeline === owner?.timeline);
+    if (target.kind === "newest" && mixed.length > 1) {
+      throw selectOne("this backup of format 1 holds two incarnations of one cluster ID", mixed);
+    }
+    // Within one cluster, a time or a revision says which timeline is meant, unless several contain it.
+    const isDisputed = target.kind === "newest"
+      ? rivals.length > 0
+      : rivals.some(({ name }) => name.cluster !== (owner ?? rivals[0]).name.cluster);
+    if (isDisputed) {
+      const problem = owner === undefined
+        ? "the backup holds several histories, and does not record which is current"
+        : `timeline ${owner.id} owns the backup, but another one ends later`;
+      throw selectOne(problem, candidates);
+    }
+    if (target.kind === "newest") return { recording: requireRestorable(owner!, candidates) };
+    const ordered = [...chainOf(candidates), ...candidates.filter(({ rank }) => rank === -1)];
     return target.kind === "time" ? byTime(ordered, target.ms) : { recording: byRevision(ordered, target.revision) };
   } catch (error) {
     const isWhole = recordings.every((one) => one.end !== undefined && endingAt(one, one.end.index).kind === "whole");
@@ -40,68 +53,16 @@ export function chooseRecording(recordings: readonly Recording[], target: Target
   }
 }
 
-/**
- * Returns the recordings of the cluster that `--restore-if-empty` would restore. If that choice is ambiguous, it
- * returns all recordings except those of clusters that are ignored because they never held a key.
- */
-export function currentRecordings(
-  recordings: readonly Recording[],
-  timelines: readonly ArchivedTimeline[],
-): readonly Recording[] {
-  if (timelines.length === 0) return recordings;
-  const choice = chooseTimeline(timelines, []);
-  return recordings.filter(({ timeline: { name: { cluster } } }) =>
-    Array.isArray(choice)
-      ? choice.includes(cluster) ||
-        !timelines.some(({ history, isKeyless }) => isKeyless && history.clusterId === cluster)
-      : cluster === choice.history.clusterId
-  );
-}
-
-/**
- * Orders clusters by time. Clusters that followed each other, as after a restore, need no `--cluster`; concurrent ones
- * do.
- */
-function inSuccession(recordings: readonly Recording[]): Recording[] {
-  const clusters = [...Map.groupBy(recordings, ({ timeline }) => timeline.name.cluster)]
-    .map(([cluster, own]) => ({ cluster, own, ...lifetime(own) }))
-    .sort((a, b) => a.fromMs - b.fromMs);
-  const isUnclear = clusters.length > 1 &&
-    clusters.some(({ fromMs }, i) => fromMs === Infinity || (i > 0 && clusters[i - 1].toMs > fromMs));
-  if (!isUnclear) return clusters.flatMap(({ own }) => own);
-  const lines = clusters.map(({ cluster, fromMs, toMs }) =>
-    `  --cluster ${cluster}   ${fromMs === Infinity ? "no readable base" : `${timeText(fromMs)} to ${timeText(toMs)}`}`
-  );
-  throw new BackupError(["the backup holds several clusters", "Select one:", ...lines].join("\n"));
-}
-
-function lifetime(recordings: readonly Recording[]): { fromMs: number; toMs: number } {
-  const spans = recordings.flatMap(({ spans }) => spans);
-  return {
-    fromMs: spans.reduce((ms, { from }) => Math.min(ms, from[2]), Infinity),
-    toMs: spans.reduce((ms, { to }) => Math.max(ms, to[2]), -Infinity),
-  };
-}
-
-/** The recording that began last. Throws BackupError if that is unreadable, or if another one may be as new. */
-function newestRecording(recordings: readonly Recording[]): Recording {
-  const newest = recordings.at(-1)!;
-  const { end, spans, damage, timeline } = newest;
+/** Returns `newest`. Throws BackupError if it has no readable base. */
+function requireRestorable(newest: Recording, recordings: readonly Recording[]): Recording {
+  const { end, damage } = newest;
   if (end === undefined) {
     throw selectOne(
       `the newest timeline, ${newest.id}, has no readable base: ${damage[0] ?? "it is missing"}`,
       recordings,
     );
   }
-  const mixed = recordings.filter((other) => other.timeline === timeline);
-  if (mixed.length > 1) throw selectOne("this backup of format 1 holds two incarnations of one cluster ID", mixed);
-  const limitMs = Math.max(spans[0].from[2] + OVERLAP_MS, end.ms - LIVE_MS);
-  const concurrent = recordings.filter((other) => other === newest || (other.end?.ms ?? 0) > limitMs);
-  if (concurrent.length === 1) return newest;
-  throw selectOne(
-    "several timelines were live at the same time (a copied cluster, or a clock that was set back)",
-    concurrent,
-  );
+  return newest;
 }
 
 function byTime(recordings: readonly Recording[], ms: number): Choice {
@@ -180,9 +141,9 @@ function isContinuedBy(
 }
 
 function selectOne(problem: string, recordings: readonly Recording[]): BackupError {
-  const lines = recordings.flatMap(({ id, bases, end }) =>
+  const lines = recordings.flatMap(({ id, name, bases, end }) =>
     end === undefined ? [] : [
-      `  --timeline ${id}   revision ${bases[0].revision} of ${timeText(bases[0].ms)} to ` +
+      `  --cluster ${name.cluster} --timeline ${id}   revision ${bases[0].revision} of ${timeText(bases[0].ms)} to ` +
       `revision ${end.revision} of ${timeText(end.ms)}`,
     ]
   );

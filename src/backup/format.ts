@@ -65,7 +65,7 @@ export type Break = Readonly<v.InferOutput<typeof BreakSchema>>;
 const EVIDENCE = {
   /** The index ranges of the last Raft terms (the end of the failover log), up to the object's last entry. */
   ranges: v.optional(v.custom<readonly TermRange[]>(isRanges)),
-  /** The peer URLs of all members when the object was written. */
+  /** The peer URLs of all members when the object was written. Only releases up to 0.11.0 read them. */
   peerUrls: v.optional(v.pipe(v.array(v.string()), v.readonly())),
   /**
    * The IDs of all members; missing up to release 0.3.0. A snapshot file can be matched to its cluster only by these.
@@ -114,13 +114,13 @@ export type Heartbeat = Readonly<Omit<v.InferOutput<typeof HeartbeatSchema>, "fo
 const OriginSchema = v.object({
   reason: v.picklist(["first", "diverged", "forced", "gap", "damage"]),
   ms: Count,
-  /** The cluster that this one was restored from or replaced; empty if there is none. */
+  /** Releases up to 0.11.0 require this, and record the cluster that this one was restored from. It is now empty. */
   previousCluster: v.string(),
   /**
    * The identity and the ancestors of the cluster's incarnation. Missing for etcd, and in archives of earlier releases.
    */
   history: v.optional(v.custom<Incarnation>(isIncarnation)),
-  /** The same for all timelines of one Raft log (succession.ts). Releases up to 0.10.0 neither write nor read it. */
+  /** The same for all timelines of one Raft log (ownership.ts). Releases up to 0.10.0 neither write nor read it. */
   logId: v.optional(v.string()),
 });
 export type Origin = Readonly<v.InferOutput<typeof OriginSchema>>;

@@ -12,30 +12,32 @@
  * 5. The member's disk comes first: the backup accepts a gap rather than use the disk's reserved space.
  * 6. The end of a timeline, and the newest timeline, are known from pointers, and never from a listing alone.
  * 7. A replay that reads the WAL to its end says whether the backup is whole, ends early or has a hole (`Ending`).
- * 8. Only a timeline that carries on the data of another one replaces it, or lets it expire (succession.ts).
+ * 8. One history owns an archive, and its head records which. Only the owner writes, a restore of the newest state
+ *    returns the owner's, and only timelines that the head lists as replaced expire.
  *
- * The archive: names, link, format, pointers, log_search, timeline, archive, format1, error. `LogFollower` treats an
+ * The archive: names, link, format, pointers, heads, log_search, timeline, archive, format1, error. `LogFollower` treats an
  * entry as committed when a later hard state says so, or when the member has applied it in the entry's own term.
  * Entries carry no time, so `Observer` polls the member with a linearizable read, and vouches only for the times that
  * it saw. Objects are linked by a digest of the last client request, whose ID is unique. The archiver continues a
  * timeline only if the WAL has the same link; any other case starts a new one with a base.
  *
- * Reading: walk, recording, ending, keyless, succession, summary, target, choice, jumps, database_file, replay, verify,
+ * Reading: walk, recording, ending, ownership, summary, target, choice, jumps, database_file, replay, verify,
  * log_cursor, survivor. Writing: `archiver/`, beginning with archiver.ts.
  */
 export { Archive } from "./archive.ts";
 export { Archiver, type ArchiverOptions } from "./archiver/archiver.ts";
 export type { ArchiverMetrics } from "./archiver/metrics.ts";
-export { chooseRecording, currentRecordings } from "./choice.ts";
+export { chooseRecording } from "./choice.ts";
 export type { LoadParts } from "./database_file.ts";
 export { endingAt, shortfallText } from "./ending.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";
 export { type End, readRecordings, type Recording, type Span } from "./recording.ts";
-export { caveatsOf, NoReadableBaseError, type Replayed, stateAt } from "./replay.ts";
+export { caveatsOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./archiver/source.ts";
-export { incarnationOf } from "./succession.ts";
-export { summarizeTimelines, type TimelineSummary, unrelatedTo } from "./summary.ts";
+export { ADOPTION_NAME } from "./archiver/tenure.ts";
+export { incarnationOf, ownershipOf } from "./ownership.ts";
+export { backupEndOf, summarizeTimelines, type TimelineSummary } from "./summary.ts";
 export { completeLog, hasForked, type StoppedLog } from "./survivor.ts";
 export { exactTimeText, isLastReadable, parseMoment, type Target } from "./target.ts";
 export { type Finding, verifyRecording } from "./verify.ts";

@@ -2,6 +2,7 @@
  * The names of an archive's objects (frozen).
  *
  *     archive.json                                   {"format":2}, or 1 if an earlier release created the archive
+ *     head/<count>.json                              says which history owns the archive; the last is in force
  *     timelines/<count>.json                         points to the first base of the archive's <count>th timeline
  *     <cluster>-<number>-<random>/                   one timeline
  *         base/<index>-<ms>/<digest>.zst             pieces of the database after entry <index>
@@ -15,12 +16,13 @@
  *     <cluster>/                                     format 1, never written any more
  *         base/<index>/..., log/<first>-<last>.log, verified/<index>.json
  *
- * A pointer is {"name":…,"size":…}. Except for pointers, two writers never choose one name for different contents, so
+ * A pointer is {"name":…,"size":…}. Except for pointers and heads, two writers never choose one name for different contents, so
  * no data depends on conditional writes. Log objects sort by their last entry, so listing what follows an entry costs
  * the same however large the archive is.
  */
 
 export const ARCHIVE_NAME = "archive.json";
+export const HEADS = "head/";
 export const TIMELINE_POINTERS = "timelines/";
 const MANIFEST_NAME = "base.json";
 
@@ -94,7 +96,7 @@ export function entryPointerName(timeline: string, index: number): string {
 }
 
 /**
- * Returns the index or count that a pointer or a record of `verify` is named after, or undefined for any other name.
+ * Returns the index or count that a pointer, a head or a record of `verify` is named after, or undefined for any other name.
  */
 export function numberOf(name: string): number | undefined {
   const match = /\/(\d{16})\.json$/.exec(name);
@@ -104,6 +106,10 @@ export function numberOf(name: string): number | undefined {
 export function basePointerName(manifest: string): string {
   const [timeline, , base] = manifest.split("/");
   return `${timeline}/entries/base-${base}.json`;
+}
+
+export function headName(count: number): string {
+  return `${HEADS}${indexText(count)}.json`;
 }
 
 export function timelinePointerName(count: number): string {

@@ -10,6 +10,7 @@ import { type Break, type ChunkHead, endOf, type Jump, type Manifest, type Note 
 import { separateRecordings } from "./format1.ts";
 import type { ChainPosition } from "./link.ts";
 import { type ChunkName, type HeartbeatName, pathFrom } from "./names.ts";
+import { type Lineage, rankIn } from "./ownership.ts";
 import type { RecordingObjects, Timeline } from "./timeline.ts";
 
 /** Two timelines were live at the same time if one continued for this long after the other had begun or ended. */
@@ -45,7 +46,7 @@ export interface End extends ChainPosition {
 }
 
 /** What can be restored from one timeline. */
-export interface Recording extends RecordingObjects {
+export interface Recording extends RecordingObjects, Lineage {
   /** The restorable periods, oldest first; empty if no base can be read. */
   readonly spans: readonly Span[];
   readonly end: End | undefined;
@@ -67,8 +68,11 @@ export interface Recording extends RecordingObjects {
  * BackupError if all timelines are missing, since that archive must not be taken for an empty one.
  */
 export async function readRecordings(archive: Archive, cluster?: string): Promise<Recording[]> {
-  const found: Recording[] = [];
-  for (const timeline of await archive.timelines(cluster)) found.push(...await readTimeline(timeline));
+  const read: Recording[] = [];
+  for (const timeline of await archive.timelines(cluster)) read.push(...await readTimeline(timeline));
+  // A head is stored before its timeline, so one that is read afterwards knows of all these timelines.
+  const head = await archive.heads.read();
+  const found = read.map((one) => ({ ...one, rank: rankIn(head, one.name) }));
   const lost = archive.lostTimeline(found.map(({ timeline }) => timeline.name), cluster);
   if (lost === undefined) return found;
   if (found.length === 0 && cluster === undefined) throw new BackupError(lostText(lost));
@@ -76,7 +80,7 @@ export async function readRecordings(archive: Archive, cluster?: string): Promis
   return found.map((one) => ({ ...one, lost: { ...lost, isSuccessor } }));
 }
 
-/** Returns a timeline's recordings, or none if its first base was never completed. */
+/** Returns a timeline's recordings, or none if its first base was never completed. They have no `rank` yet. */
 export async function readTimeline(timeline: Timeline): Promise<Recording[]> {
   const damage = new Set<string>();
   // A missing object is not damage, since it may just have expired. If it leaves a gap in the log, the ending shows it.
@@ -92,7 +96,9 @@ export async function readTimeline(timeline: Timeline): Promise<Recording[]> {
       (highest, { last }) => Math.max(highest, last),
       Math.max(objects.bases.at(-1)?.index ?? 0, heartbeats.at(-1)?.last ?? 0),
     );
-    found.push({ ...objects, ...described, lastIndex, missingIndex, damage: [...damage] });
+    const { index: endIndex = 0, ms: endMs = 0 } = described.end ?? {};
+    const lineage = { name: timeline.name, origin: objects.bases.at(-1)?.origin, rank: -1, endIndex, endMs };
+    found.push({ ...objects, ...described, ...lineage, lastIndex, missingIndex, damage: [...damage] });
   }
   return found;
 }

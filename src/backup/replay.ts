@@ -47,7 +47,7 @@ export interface Replayed {
   readonly skippedIds?: readonly string[];
 }
 
-export class NoReadableBaseError extends BackupError {}
+class NoReadableBaseError extends BackupError {}
 
 /** Called after each chunk with the entry reached. */
 export type OnProgress = (index: number) => void;

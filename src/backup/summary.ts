@@ -1,37 +1,32 @@
 /**
- * Summarizes the identity and the end of each timeline, against which a member checks its own data. That usually takes
- * a few requests per timeline. If a timeline seems never to have held a key, its archived WAL may also be read to prove
- * it.
+ * Summarizes the identity and the end of each timeline, against which a member or an archiver checks its own data. That
+ * takes a few requests per timeline.
  */
 
 import type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
-import { endRangesAt } from "../cluster/membership/mod.ts";
+import { type BackupEnd, endRangesAt } from "../cluster/membership/mod.ts";
 import type { Archive } from "./archive.ts";
 import { unlessDamaged } from "./error.ts";
-import { FIRST_REVISION } from "../state/mvcc/mod.ts";
 import { endOf } from "./format.ts";
-import { isProvenKeyless } from "./keyless.ts";
-import { type Lineage, lineageOf, lineOf } from "./succession.ts";
+import type { Head } from "./heads.ts";
+import { incarnationOf, type Lineage, ownershipOf, rankIn } from "./ownership.ts";
 
-export interface TimelineSummary extends Lineage, Omit<ArchivedTimeline, keyof Lineage> {
-  /** False if this timeline is proven never to have held a key. */
-  readonly mayHaveKeys: boolean;
-}
+export type TimelineSummary = Lineage & ArchivedTimeline;
 
 /**
- * Summarizes the timelines, oldest first within each cluster. A timeline is skipped only if it has neither a base (not
- * even a damaged one) nor WAL chunks.
+ * Summarizes the timelines, in the order of their names. A timeline is skipped only if it has neither a base (not even
+ * a damaged one) nor WAL chunks.
  */
-export async function summarizeTimelines(archive: Archive): Promise<TimelineSummary[]> {
-  const summaries: Omit<TimelineSummary, "isKeyless">[] = [];
-  /** The clusters that have held a key, or may have. */
-  const used = new Set<string>();
-  for (const timeline of await archive.timelines()) {
+export async function summarizeTimelines(archive: Archive, archiveHead?: Head): Promise<TimelineSummary[]> {
+  const timelines = await archive.timelines();
+  archiveHead ??= await archive.heads.read();
+  const summaries: Omit<TimelineSummary, "role">[] = [];
+  for (const timeline of timelines) {
+    const { name } = timeline;
     let isDamaged = false;
     const bases = await timeline.bases(() => isDamaged = true);
     const base = bases.at(-1);
     const { chunks, heartbeats, missingIndex } = await timeline.log(base?.index ?? 0);
-    if (base === undefined || isDamaged) used.add(timeline.name.cluster);
     if (base === undefined && chunks.length === 0 && !isDamaged) continue;
     const chunk = chunks.toSorted((a, b) => a.last - b.last).at(-1);
     const beat = heartbeats.at(-1);
@@ -42,24 +37,32 @@ export async function summarizeTimelines(archive: Archive): Promise<TimelineSumm
     );
     const end = head === undefined ? base : endOf(head);
     const ranges = end === undefined ? [] : endRangesAt(head?.ranges ?? base?.ranges ?? [], end);
-    const revision = Math.max(base?.revision ?? 0, ...notes.map(([, revision]) => revision));
-    const mayHaveKeys = isDamaged || revision > FIRST_REVISION || !await isProvenKeyless(timeline, bases);
-    if (mayHaveKeys) used.add(timeline.name.cluster);
+    const origin = base?.origin;
+    const history = incarnationOf({ name, origin });
+    // The cluster's initial members are the keys of its marks.
+    const memberIds = [...[...bases, head].flatMap((one) => one?.memberIds ?? []), ...Object.keys(history.marks)];
     summaries.push({
-      ...lineageOf(timeline, bases, head?.memberIds),
-      mayHaveKeys,
+      name,
+      origin,
+      history,
+      rank: rankIn(archiveHead, name),
+      members: [...new Set(memberIds)].map((id) => ({ id })),
       log: { ranges, commit: Math.max(base?.index ?? 0, chunk?.last ?? 0, missingIndex) },
-      peerUrls: head?.peerUrls ?? base?.peerUrls,
-      revision,
-      beganMs: base?.origin.ms ?? 0,
+      revision: Math.max(base?.revision ?? 0, ...notes.map(([, revision]) => revision)),
+      endIndex: end?.index ?? 0,
       endMs: Math.max(0, ...notes.map(([, , ms]) => ms)),
     });
   }
-  return summaries.map((one) => ({ ...one, isKeyless: !used.has(one.history.clusterId) }));
+  const { owner, rivals } = ownershipOf(summaries);
+  return summaries.map((one) => ({
+    ...one,
+    role: one === owner ? "owner" : rivals.includes(one) ? "rival" : one.rank >= 0 ? "replaced" : "other",
+  }));
 }
 
-/** Returns the restorable timelines that have held keys, and that neither succeed `chosen` nor are succeeded by it. */
-export function unrelatedTo(chosen: TimelineSummary, all: readonly TimelineSummary[]): TimelineSummary[] {
-  const line = lineOf(chosen, all);
-  return all.filter((one) => one.mayHaveKeys && one.beganMs > 0 && !line.has(one) && !lineOf(one, all).has(chosen));
+/** Returns where the owner's timeline ends, unless the archive has no undisputed owner. */
+export function backupEndOf(all: readonly TimelineSummary[]): BackupEnd | undefined {
+  const owner = all.find(({ role }) => role === "owner");
+  if (owner === undefined || all.some(({ role }) => role === "rival")) return undefined;
+  return { timeline: owner.name.folder, index: owner.endIndex, ms: owner.endMs };
 }

@@ -179,6 +179,7 @@ function Bar() {
       </p>
     );
   }
+  if (state.backup?.is_foreign) return banner("warn", "This cluster stores no backup.", "backups");
   if (state.backup !== undefined && isBackupBehind(state.backup)) {
     return banner("warn", "The backup is behind.", "backups");
   }

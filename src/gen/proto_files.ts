@@ -1660,6 +1660,11 @@ message Backup {
   // The random ID of the directory of a file:// backup; empty if it is unknown, or for an object store. Members that
   // share the directory have the same ID.
   string directory_id = 11;
+  // Whether the backup was read, and has nothing to restore. If this is false and restorable_ms is 0, its state is
+  // unknown, as while the object store is unreachable.
+  bool is_empty = 12;
+  // Whether another cluster or history owns the backup, so that this cluster stores nothing in it.
+  bool is_foreign = 13;
 }
 
 enum Severity {

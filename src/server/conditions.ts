@@ -53,7 +53,7 @@ export interface ProcessState extends QuorumWatchParts {
   readonly frontStall?: Condition;
   readonly backup?: Pick<
     BackupSupervisor["statistics"],
-    "lagMs" | "sharedWith" | "unrelatedFolders" | "spaceWarning" | "retentionWarning"
+    "lagMs" | "obstacle" | "loss" | "spaceWarning" | "retentionWarning"
   >;
 }
 
@@ -65,9 +65,8 @@ export function processConditions(state: ProcessState): Condition[] {
     state.frontStall,
     backup && backup.lagMs >= BACKUP_LAG_WARNING_MS &&
     condition("BACKUP_LATE", { lagMs: Math.round(backup.lagMs / 1000) * 1000 }),
-    !!backup?.sharedWith.length &&
-    condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
-    !!backup?.unrelatedFolders?.length && condition("BACKUP_UNRELATED", { folders: backup.unrelatedFolders }),
+    backup?.obstacle,
+    backup?.loss,
     backup?.spaceWarning,
     backup?.retentionWarning,
     ...certificateConditions(state.expiries, clock.wallMs()),

@@ -37,6 +37,8 @@ const DIRECTORY_MODE = 0o700;
 /** The backup's default work directory in a data directory, and its copy of the database while it uploads a base. */
 export const BACKUP_DIRECTORY_NAME = "backup";
 export const BASE_COPY_NAME = "base.db";
+/** A member with `--cluster-peers` keeps this file in its data directory. */
+export const AUTOPILOT_RECORD_NAME = "autopilot.json";
 
 export { DataDirectoryError };
 export { LOST_AND_FOUND } from "./path.ts";

@@ -82,6 +82,7 @@ async function twoHistories(writes: number) {
   await world.archive(true);
   const oldEnd = world.moments.at(-1)!;
   await restoreSnapshot(world, saved);
+  await world.adopt();
   await world.writeMany(writes);
   await world.server.clock.advance(5000);
   await world.pass(1);

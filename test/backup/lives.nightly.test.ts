@@ -156,14 +156,16 @@ test.each(seeds([3]))(
       // Unseen by the archiver, a new history may overtake the old one.
       if (random.chance(0.3)) await world.writeMany(random.below(30));
       if (wasAway) objects.fault = undefined;
+      if (random.chance(0.7)) await world.adopt();
       world.freeSize = 1e12;
       if (random.chance(0.2)) world.startArchiver();
       await world.pass(random.below(7), random.below(3));
       restoredCount += await probe(world, 1);
     }
-    // Whatever has happened, the backup heals by itself.
+    // Whatever has happened, the backup heals once its cluster owns it.
     Object.assign(objects, { fault: undefined, failureRate: 0 });
     world.startArchiver();
+    await world.adopt();
     await world.pass(60, 1);
     await world.archive(true);
     await world.server.clock.run(world.archiver.close());

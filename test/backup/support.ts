@@ -3,6 +3,7 @@ import { expect } from "bun:test";
 import type { Disk } from "../../src/io/disk.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import {
+  ADOPTION_NAME,
   Archive,
   Archiver,
   type ArchiverOptions,
@@ -207,7 +208,6 @@ export class BackupWorld {
       disk: new Proxy(disk, { get: (_, name: keyof Disk) => name === "space" ? space : disk[name]?.bind(disk) }),
       clock,
       entropy: seededEntropy(++this.#archiverCount),
-      restoredFrom: () => Promise.resolve(""),
       // As with etcd, only the restore commands leave a record.
       recordedIncarnation: async (cluster) => {
         const { history } = (await IncarnationFile.open(disk, "data", cluster)).record;
@@ -227,6 +227,18 @@ export class BackupWorld {
       ...this.#options,
       ...options,
     });
+  }
+
+  /** Makes the archive one of release 0.11.0. */
+  removeHeads(): void {
+    for (const name of this.names("head/")) this.objects.contents.delete(name);
+  }
+
+  /** Does what `backup adopt` does. */
+  async adopt(): Promise<void> {
+    const { clock, disk } = this.server;
+    await clock.run(disk.makeDirectory("data/backup"));
+    disk.place(`data/backup/${ADOPTION_NAME}`, new Uint8Array());
   }
 
   /** Runs one round of the archiver. Failures are expected while the object store has faults. */

@@ -1,17 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { chooseRecording } from "../../src/backup/choice.ts";
-import { type Finding, type Recording, verifyRecording } from "../../src/backup/mod.ts";
+import { type Finding, verifyRecording } from "../../src/backup/mod.ts";
 import { decodeChunk, encodeChunk, startOf } from "../../src/backup/format.ts";
-import { IncarnationFile } from "../../src/member/mod.ts";
-import {
-  forceNewCluster,
-  recreate,
-  restoreBackup,
-  restoreSnapshot,
-  rollBackDisk,
-  save,
-  type Saved,
-} from "./disasters.ts";
+import { forceNewCluster, recreate, restoreSnapshot, rollBackDisk, save, type Saved } from "./disasters.ts";
 import { BackupWorld, TOOLS } from "./support.ts";
 
 async function reasonsOf(world: BackupWorld): Promise<string[]> {
@@ -37,7 +27,7 @@ describe.each([["that outlives the member", false], ["that starts later", true]]
   "with an archiver %s",
   (_, isLate) => {
     test.each(DISASTERS)(
-      "%s begins a timeline, and a time selects the one that was live",
+      "%s begins a timeline once it owns the backup, and a time selects the one that was live",
       async (_, reason, disaster) => {
         const world = await BackupWorld.start(1);
         await world.pass(2, 3);
@@ -50,6 +40,12 @@ describe.each([["that outlives the member", false], ["that starts later", true]]
           // The new history has passed the end of the old one.
           await world.writeMany(25);
           world.startArchiver();
+        }
+        if (reason === "diverged") {
+          const stored = world.names("");
+          await world.pass(2, 2);
+          expect([world.archiver.statistics.obstacle?.code, world.names("")]).toEqual(["BACKUP_NOT_OWNED", stored]);
+          await world.adopt();
         }
         await world.pass(3, 2);
         const after = await quietMoment(world);
@@ -92,31 +88,6 @@ test("a chunk of another history is not applied, even with the right timeline, i
   await world.server.stop();
 });
 
-test("a copy of the cluster that runs at the same time gets its own timeline, and a restore must select one", async () => {
-  const [original, copy] = [await BackupWorld.start(4), await BackupWorld.start(5)];
-  copy.objects = original.objects;
-  copy.startArchiver();
-  for (let second = 0; second < 30; second++) for (const world of [original, copy]) await world.pass(1, 1);
-  for (const world of [original, copy]) await world.archive(true);
-  expect(await reasonsOf(original)).toEqual(["first", "diverged"]);
-  await expect(original.restore({ kind: "newest" })).rejects.toThrow(
-    /live at the same time.*--timeline 1-.*--timeline 2-/s,
-  );
-  await expect(original.restore({ kind: "time", ms: original.wallMs - 9000 })).rejects.toThrow("several timelines");
-  await expect(original.restore({ kind: "revision", revision: 9 })).rejects.toThrow("several timelines");
-  const clusters = (await original.recordings()).map((recording, i) => ({
-    ...recording,
-    timeline: { name: { cluster: `c${i}` } },
-  })) as Recording[];
-  expect(() => chooseRecording(clusters, { kind: "newest" })).toThrow(
-    /several clusters\nSelect one:\n +--cluster c0 +\S+Z to \S+Z\n +--cluster c1 +\S+Z to \S+Z$/,
-  );
-  for (const [i, world] of [original, copy].entries()) {
-    expect((await world.restore({ kind: "newest" }, i)).text).toBe(world.moments.at(-1)!.text);
-    await world.server.stop();
-  }
-});
-
 test("an ended timeline expires when its successor is as old as the retention, however long ago it ended", async () => {
   const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
   await world.pass(8, 3);
@@ -130,88 +101,6 @@ test("an ended timeline expires when its successor is as old as the retention, h
   await world.expectNewest();
   await world.server.stop();
 });
-
-test("a re-created cluster never lets the old timeline expire, nor do its own successors", async () => {
-  const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
-  await world.pass(8, 3);
-  await recreate(world);
-  await world.pass(40, 1);
-  await forceNewCluster(world);
-  await world.pass(40, 1);
-  expect(await reasonsOf(world)).toEqual(["first", "forced"]);
-  const [first] = await world.recordings();
-  expect(world.archiver.statistics).toMatchObject({ sharedWith: [], unrelatedFolders: [first.timeline.name.folder] });
-  await world.server.stop();
-});
-
-test.each([0, 2])("a reverted disk never lets its lost writes expire, after %d earlier restores", async (count) => {
-  const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
-  world.archiver = world.makeArchiver({
-    recordedIncarnation: async (id) => (await IncarnationFile.open(world.server.disk, "data", id)).record.history,
-  });
-  for (let i = 0; i < count; i++) {
-    await world.pass(2, 3);
-    await world.archive(true);
-    await restoreBackup(world, world.moments.at(-1)!);
-  }
-  await world.pass(2, 3);
-  const saved = await save(world);
-  await world.pass(6, 3);
-  await world.archive(true);
-  const { folder } = (await world.recordings()).toSorted((a, b) => a.end!.ms - b.end!.ms).at(-1)!.timeline.name;
-  await rollBackDisk(world, saved);
-  await world.pass(40, 1);
-  await forceNewCluster(world);
-  await world.pass(40, 1);
-  expect((await world.recordings()).map(({ timeline }) => timeline.name.folder)).toContain(folder);
-  expect(world.archiver.statistics.unrelatedFolders).toEqual([folder]);
-  // A restore of the reverted side does not replace the other side either.
-  await world.archive(true);
-  const { id, timeline } = (await world.recordings()).toSorted((a, b) => a.end!.ms - b.end!.ms).at(-1)!;
-  const { cluster } = timeline.name;
-  await restoreBackup(world, world.moments.at(-1)!, "--cluster", cluster, "--timeline", id);
-  world.archiver = world.makeArchiver({ restoredFrom: () => Promise.resolve(cluster) });
-  await world.pass(40, 1);
-  expect((await world.recordings()).map(({ timeline }) => timeline.name.folder)).toContain(folder);
-  await world.server.stop();
-});
-
-test("another cluster's snapshot with the same member ID never lets a timeline expire", async () => {
-  const other = await BackupWorld.start(9);
-  await other.writeMany(5);
-  const saved = await save(other);
-  await other.server.stop();
-  const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
-  await world.pass(8, 3);
-  await restoreSnapshot(world, saved);
-  await world.pass(40, 1);
-  expect(await reasonsOf(world)).toEqual(["first", "diverged"]);
-  await world.server.stop();
-});
-
-test.each([true, false])(
-  "another cluster's timelines expire only if this one replaced it (known: %p)",
-  async (isKnown) => {
-    const world = await BackupWorld.start(7, { baseIntervalMs: 5000, retentionMs: 20_000 });
-    await world.pass(2, 3);
-    const before = await quietMoment(world);
-    await world.archive(true);
-    await restoreBackup(world, world.moments.at(-1)!);
-    const source = (await world.recordings())[0].timeline.name.cluster;
-    if (isKnown) world.archiver = world.makeArchiver({ restoredFrom: () => Promise.resolve(source) });
-    await world.pass(5, 1);
-    await world.archive(true);
-    // Clusters that followed each other need no --cluster.
-    await world.expectNewest();
-    expect((await world.restore({ kind: "time", ms: before.ms })).text).toBe(before.text);
-    await expect(world.restore({ kind: "revision", revision: 500 })).rejects.toThrow(
-      /revision 500 is between two timelines: .* first one after it is revision \d{13}/,
-    );
-    await world.pass(30);
-    expect(new Set((await world.recordings()).map(({ timeline }) => timeline.name.cluster)).size).toBe(isKnown ? 1 : 2);
-    await world.server.stop();
-  },
-);
 
 test("a timeline verifies at every step of its removal, also by a listing from before", async () => {
   const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });

@@ -19,4 +19,12 @@ export interface Edit {
   readonly to: string;
 }
 
-export const BREAKS: readonly Break[] = [];
+export const BREAKS: readonly Break[] = [
+  {
+    title: "Only the cluster that owns a backup writes to it.",
+    removed: ["condition BACKUP_SHARED", "condition BACKUP_UNRELATED"],
+  },
+  { title: "A backup without an owner needs `--timeline` if it has several histories." },
+  { title: "A backup that never held a key counts as a backup." },
+  { title: "Only an unchanged key proves that a snapshot is the cluster's own." },
+];

@@ -29,14 +29,6 @@ export const KNOWN_FAULTS = {
     file: "simulation/deployment/exemptions.ts",
     symptom: "Reads are stale after a quorum of empty members has met while DNS did not list the others.",
   },
-  "A copy writes to the original's backup": {
-    file: "simulation/deployment/judge.ts",
-    symptom: "A member of the original is held until the operator resolves that.",
-  },
-  "A restore cannot choose a timeline": {
-    file: "simulation/deployment/trials/stalled_wal.ts",
-    symptom: "A restore asks for a timeline after the leader has changed during the first base.",
-  },
   "A killed restore leaves its WAL": {
     file: "drill/events/disasters.ts",
     symptom: "A repeated restore refuses the separate WAL directory of the killed one.",

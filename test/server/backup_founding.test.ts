@@ -4,7 +4,7 @@ import { Settings } from "../../src/config/flags/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { type FoundingParts, foundUnlessBackedUp } from "../../src/server/backup/mod.ts";
 
-type Listing = "unreadable" | "empty" | "keyless" | "data";
+type Listing = "unreadable" | "empty" | "data";
 
 /** A peer runs the cluster from the `runsFrom`th request on. Each read of the backup takes the next of `listings`. */
 function found(runsFrom: number, listings: Listing[]): Promise<string> {
@@ -12,12 +12,10 @@ function found(runsFrom: number, listings: Listing[]): Promise<string> {
     address: "s3://b",
     flags: [],
     state: "unknown",
-    archived: [] as object[],
     refresh() {
       const listing = listings.shift();
       if (listing === undefined) throw new Error("read too often");
       if (listing !== "unreadable") this.state = listing === "empty" ? "empty" : "present";
-      this.archived = this.state === "present" ? [{ isKeyless: listing === "keyless" }] : [];
     },
   };
   const tasks = { sleep: () => Promise.resolve() };
@@ -33,7 +31,7 @@ function found(runsFrom: number, listings: Listing[]): Promise<string> {
 test.each<[number, Listing[], string]>([
   [1, [], "starts"],
   [Infinity, ["empty"], "starts"],
-  [Infinity, ["unreadable", "keyless"], "starts"],
+  [Infinity, ["unreadable", "empty"], "starts"],
   [Infinity, ["unreadable", "data"], "holds data"],
   [2, ["data"], "starts"],
   [3, ["unreadable", "unreadable"], "starts"],

@@ -82,7 +82,7 @@ test.each([[60_000, true], [3_599_000, true], [3_600_000, false]])(
   (retentionMs, isWarning) => {
     const member = { id: 1n, members: [], onLeaderLost: () => {} };
     const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
-    const backup = { lagMs: 0, sharedWith: [], retentionWarning: retentionCondition(retentionMs) };
+    const backup = { lagMs: 0, retentionWarning: retentionCondition(retentionMs) };
     const state = { ...parts, isReady: true, expiries: [], backup };
     expect(processConditions(state).map(({ code }) => code)).toEqual(isWarning ? ["BACKUP_RETENTION_SHORT"] : []);
   },
@@ -99,15 +99,15 @@ test("a late backup and each failing background task are conditions of the membe
   const member = { id: 1n, members: [], onLeaderLost: () => {} };
   const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
   const codesAt = (lagMs: number, failing = {}) =>
-    processConditions({ ...parts, isReady: true, expiries: [], backup: { lagMs, sharedWith: [] }, failing })
+    processConditions({ ...parts, isReady: true, expiries: [], backup: { lagMs }, failing })
       .map(({ code }) => code);
   expect(codesAt(299_000, { AUDIT_FAILING: false, LOG_FAILING: undefined })).toEqual([]);
   expect(codesAt(300_000, { AUDIT_FAILING: true })).toEqual(["BACKUP_LATE", "AUDIT_FAILING"]);
-  const unrelated = { lagMs: 0, sharedWith: [], unrelatedFolders: ["aa-000001-abcdef"] };
-  expect(processConditions({ ...parts, isReady: true, expiries: [], backup: unrelated }))
-    .toMatchObject([{ code: "BACKUP_UNRELATED", severity: "problem" }]);
+  const obstacle = condition("BACKUP_NOT_OWNED", { owner: "cluster aa" });
+  expect(processConditions({ ...parts, isReady: true, expiries: [], backup: { lagMs: 0, obstacle } }))
+    .toMatchObject([{ code: "BACKUP_NOT_OWNED", severity: "problem" }]);
   const spaceWarning = condition("BACKUP_LACKS_SPACE", { neededBytes: 2, freeBytes: 1 });
-  const backup = { lagMs: 0, sharedWith: [], spaceWarning };
+  const backup = { lagMs: 0, spaceWarning };
   expect(processConditions({ ...parts, isReady: true, expiries: [], backup })).toEqual([spaceWarning]);
 });
 

@@ -15,14 +15,6 @@ interface ExpectedFailure {
 
 export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = {
   "A member takes another's entry of the list": { ceiling: 15, example: { seed: 29 } },
-  "A copy writes to the original's backup": {
-    ceiling: 6,
-    example: { seed: 10, features: ["processes", "network", "restores", "backup"] },
-  },
-  "A restore cannot choose a timeline": {
-    ceiling: 6,
-    example: { seed: 27, features: ["backup"] },
-  },
 } satisfies Partial<Record<KnownFaultTitle, ExpectedFailure>>;
 
 /** In fewer seeds, chance alone could exceed a ceiling. */

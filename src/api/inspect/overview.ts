@@ -267,7 +267,12 @@ function measurementsOf(state: MemberState, askedMs: number, respondedMs: number
   return {
     hasAutopilot: autopilot !== undefined,
     backup: backup &&
-      { lagMs: Number(backup.lagMs), isRestorable: backup.restorableMs > 0n, directoryId: backup.directoryId },
+      {
+        lagMs: Number(backup.lagMs),
+        isRestorable: backup.restorableMs > 0n,
+        isEmpty: backup.isEmpty,
+        directoryId: backup.directoryId,
+      },
     fsyncP99Ms: syncP99Ms || undefined,
     peerRoundTrips: peerLatencies.map(({ memberId, p99Ms }) => ({ id: memberId, p99Ms })),
     clockOffsetMs: clockOffsetOf(Number(nowMs), 1, askedMs, respondedMs),

@@ -6,29 +6,30 @@
  *
  * An archiver learns from the archive where to continue. It continues the newest timeline if the member's WAL is
  * provably the same log, and the timeline is intact. Otherwise it begins a new timeline, with a base (database copy).
+ * It does either only while its cluster owns the archive (tenure.ts, succession.ts).
  */
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import type { Entropy } from "../../io/entropy.ts";
-import { LogGoneError, WalError } from "../../storage/wal/mod.ts";
+import { ObjectsError } from "../../io/objects.ts";
+import { LogGoneError, WalError, type WalPosition } from "../../storage/wal/mod.ts";
 import { Archive } from "../archive.ts";
 import { Discontinuity } from "./discontinuity.ts";
 import { BackupError, isDamage } from "../error.ts";
 import type { Origin } from "../format.ts";
-import { parseManifestName, timelineName } from "../names.ts";
-import { type BaseParts, completeBase, completeLaterBase, copyPathOf, type NewBase, uploadBase } from "./new_base.ts";
+import { parseManifestName, parseTimelineName, timelineName } from "../names.ts";
+import { completeBase, completeLaterBase, copyPathOf, type NewBase, removePieces, uploadBase } from "./new_base.ts";
 import { Lateness } from "./lateness.ts";
-import { DECISION_MS, type MemberRun, Observer, type ObserverParts, type Poll } from "./observer.ts";
+import { DECISION_MS, type MemberRun, Observer, type Poll } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
 import { RetentionGrace, type RetentionGraceParts } from "./retention_grace.ts";
 import type { ArchiverMetrics } from "./metrics.ts";
-import { Rivals } from "./rivals.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Standby } from "./standby.ts";
-import { logIdOf } from "../succession.ts";
 import { type ArchiveParts, Timeline } from "../timeline.ts";
+import { type Comparison, Tenure, type TenureParts } from "./tenure.ts";
 import { spaceLack, Upkeep } from "./upkeep.ts";
 import { Writer } from "./writer.ts";
 
@@ -45,24 +46,26 @@ const ATTEMPTS_MAX = 3;
 /** How long the last round waits for a quorum to confirm the member's state. The cluster may be stopping too. */
 const LAST_CONFIRM_MS = 200;
 
-export interface ArchiverOptions extends ArchiveParts, ObserverParts, RetentionGraceParts, Pick<BaseParts, "rangesOf"> {
+export interface ArchiverOptions extends ArchiveParts, RetentionGraceParts, TenureParts {
   readonly entropy: Entropy;
   /** How long entries are collected before they are stored as one chunk. */
   readonly intervalMs: number;
   readonly baseIntervalMs: number;
   /** A new base is also due once the WAL archived since the last base exceeds both that base's size and this size. */
   readonly baseLogSize: number;
-  /** The ID of the cluster that the member's data was restored from; empty if that is not known. */
-  readonly restoredFrom: () => Promise<string>;
-  /** The incarnation that the member's data directory records under that cluster ID. Default: none is known. */
-  readonly recordedIncarnation?: (cluster: string) => Promise<Origin["history"]>;
+}
+
+/** Why a timeline cannot be continued. `compared` is its folder, if the cluster has one. */
+interface Mismatch {
+  readonly cause: Discontinuity;
+  readonly compared?: string;
 }
 
 export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #archive: Archive;
   readonly #observer: Observer;
-  readonly #rivals: Rivals;
+  readonly #tenure: Tenure;
   readonly #lateness: Lateness;
   readonly #grace: RetentionGrace;
   readonly #checkMs: number;
@@ -75,8 +78,10 @@ export class Archiver {
   #writer: Writer | undefined;
   /** The most recently opened writer, even if it is closed. It is cleared if its timeline cannot be continued. */
   #previous: Writer | undefined;
-  /** A timeline that must not be continued, and why. */
-  #abandoned: { readonly folder: string; readonly cause: Discontinuity } | undefined;
+  /** The timelines that must not be continued, by their folders, and why. */
+  readonly #abandoned = new Map<string, Discontinuity>();
+  /** The run of the member whose WAL was last compared with a timeline. */
+  #comparedRun: MemberRun | undefined;
   /** The folder of the newest timeline when this archiver began to write. A newer one is another archiver's. */
   #newestFolder: string | undefined;
   /** The random suffix of the next timeline's name. It outlives failed attempts, so that they share a folder. */
@@ -97,10 +102,10 @@ export class Archiver {
     this.#options = options;
     this.#archive = new Archive(options);
     this.#observer = new Observer(options);
-    this.#rivals = new Rivals(this.#archive);
     this.#lateness = new Lateness(options);
     this.#grace = new RetentionGrace(options);
     this.#checkMs = Math.min(CHECK_INTERVALS * intervalMs, CHECK_MS);
+    this.#tenure = new Tenure(options, this.#archive, this.#checkMs);
     this.#standby = this.#newStandby();
   }
 
@@ -117,12 +122,13 @@ export class Archiver {
       timeline: end?.timeline.name.id ?? "",
       firstMs: end === undefined ? 0 : this.#survey.firstMs,
       restorableMs: end?.vouched.note[2] ?? 0,
-      lagMs: this.#isOnDuty ? Math.max(unstoredMs, isOverdue ? stillMs : 0) : 0,
+      lagMs: this.#isOnDuty && this.#tenure.obstacle === undefined ? Math.max(unstoredMs, isOverdue ? stillMs : 0) : 0,
       lagSize: this.#writer?.pendingSize ?? 0,
       baseMs: end?.base.ms ?? 0,
       verifiedMs: end === undefined ? 0 : this.#survey.verifiedMs,
-      sharedWith: this.#isOnDuty ? this.#rivals.clusterIds : [],
-      unrelatedFolders: this.#isOnDuty ? this.#rivals.unrelatedFolders : [],
+      isEmpty: this.#isOnDuty && this.#tenure.isEmpty,
+      obstacle: this.#tenure.obstacle,
+      loss: this.#tenure.loss,
       isUpkeepFailing: this.#isOnDuty && this.#upkeep.isFailing,
       spaceWarning: this.#isOnDuty ? this.#upkeep.spaceWarning : undefined,
       retentionWarning: this.#grace.warning,
@@ -144,6 +150,9 @@ export class Archiver {
   async round(): Promise<void> {
     try {
       await this.#withRetries(() => this.#work());
+    } catch (error) {
+      if (error instanceof ObjectsError) this.#tenure.interrupt();
+      throw error;
     } finally {
       this.#reviewLag();
     }
@@ -162,12 +171,12 @@ export class Archiver {
       if (poll === undefined) return;
       if (this.#writer?.run !== poll.run) await this.#retire();
       this.#writer ??= await this.#beginForLastRound(poll);
-      await this.#writer?.storeLog(appliedOf(poll.status), 0);
+      await this.#storeLog(appliedOf(poll.status), 0);
       if (!hasResponded) await this.#drain();
       const missing = poll.status.appliedIndex - (this.#writer?.end.position.index ?? Infinity);
       if (missing > 0) throw new BackupError(`${missing} applied entries are not stored yet`);
       // A failure is ignored, because restoring the writes does not need the heartbeat.
-      await this.#writer?.storeHeartbeat().catch(() => {});
+      if (this.#writer !== undefined) await this.#storeHeartbeat(this.#writer).catch(() => {});
     });
     if (cause !== undefined) throw new BackupError(cause.message);
     return hasResponded;
@@ -192,16 +201,27 @@ export class Archiver {
     });
     await this.#grace.save();
     if (this.#writer?.run !== poll.run) await this.#retire();
-    const isWanted = poll.status.isLeader || this.#writer !== undefined || this.#isOvertaking;
+    await this.#tenure.readAdoption();
+    const isWanted = poll.status.isLeader || this.#writer !== undefined || this.#isOvertaking ||
+      this.#tenure.isAdopting;
     if (isWanted) this.#standby = this.#newStandby();
     else this.#isOnDuty = false;
     this.#isOnDuty = isWanted || await this.#standby.isNeeded(poll);
-    if (!this.#isOnDuty) return;
-    const writer = this.#writer ??= await this.#begin(poll);
+    if (!this.#isOnDuty) return this.#tenure.reset();
+    const writer = this.#writer ??= this.#tenure.isDue ? await this.#begin(poll) : undefined;
+    if (writer === undefined) {
+      // A takeover begins with a base, so the WAL up to here is not needed.
+      if (this.#tenure.obstacle !== undefined) this.#release(poll);
+      return;
+    }
+    if (this.#tenure.isAdopting) {
+      await this.#tenure.checkHead();
+      await this.#tenure.endAdoption();
+    }
     const { status, run } = this.#observer.last!;
     if (run !== writer.run) return;
-    await writer.storeLog(appliedOf(status), this.#isOvertaking ? 0 : this.#options.intervalMs);
-    if (this.#isOvertaking) await writer.storeHeartbeat();
+    await this.#storeLog(appliedOf(status), this.#isOvertaking ? 0 : this.#options.intervalMs);
+    if (this.#isOvertaking) await this.#storeHeartbeat(writer);
     this.#isOvertaking = false;
     await this.#check(writer);
     await this.#considerBase(writer);
@@ -244,13 +264,22 @@ export class Archiver {
   }
 
   #abandon({ name: { folder } }: Timeline, cause: Discontinuity): void {
-    this.#abandoned = { folder, cause };
+    this.#abandoned.set(folder, cause);
     if (this.#previous?.end.timeline.name.folder === folder) this.#previous = undefined;
   }
 
   /** Stores the entries that the WAL shows as committed, when the member is unreachable or has restarted. */
   async #drain(): Promise<void> {
-    await this.#writer?.storeLog(undefined, 0);
+    await this.#storeLog(undefined, 0);
+  }
+
+  async #storeLog(applied: WalPosition | undefined, delayMs: number): Promise<void> {
+    await this.#writer?.storeLog(applied, delayMs, () => this.#tenure.requireHead());
+  }
+
+  async #storeHeartbeat(writer: Writer): Promise<void> {
+    await this.#tenure.requireHead();
+    await writer.storeHeartbeat();
   }
 
   /** Drains and closes a writer from before the member restarted. The next writer may continue the same timeline. */
@@ -273,23 +302,32 @@ export class Archiver {
     await writer.close();
   }
 
-  async #begin(poll: Poll): Promise<Writer> {
+  /** Returns undefined if this cluster does not own the archive. */
+  async #begin(poll: Poll): Promise<Writer | undefined> {
     await this.#archive.begin();
     const found = await this.#resume(poll, DECISION_MS);
-    return found instanceof Discontinuity ? await this.#beginTimeline(found) : found;
+    return found === undefined || found instanceof Writer ? found : await this.#beginTimeline(found);
+  }
+
+  #release({ run, status }: Poll): void {
+    this.#previous = undefined;
+    run.holdIndex = status.appliedIndex;
+    run.notes.dropTo(status.appliedIndex);
   }
 
   /** Opens a writer at shutdown. A standby archiver only completes an existing timeline, or returns undefined. */
   async #beginForLastRound(poll: Poll): Promise<Writer | undefined> {
     const isOnDuty = poll.status.isLeader || this.#isOnDuty;
-    if (isOnDuty && poll.status.isCurrent) return await this.#begin(poll);
+    const refusal = (): BackupError => new BackupError(`the archiver ${this.#tenure.obstacle!.text}`);
+    if (isOnDuty && poll.status.isCurrent) return await this.#begin(poll) ?? Promise.reject(refusal());
     await this.#archive.begin();
     try {
       const found = await this.#resume(poll, undefined);
       if (found instanceof Writer) return found;
-      if (isOnDuty) throw new BackupError(found.message, { cause: found });
+      const { message } = found?.cause ?? refusal();
+      if (isOnDuty) throw new BackupError(message);
       // Give up on these entries: waiting would not help, and the leader's archiver will begin a new timeline.
-      this.#options.log.warn("cannot add this member's last entries to the backup", { "reason": found.message });
+      this.#options.log.warn("cannot add this member's last entries to the backup", { "reason": message });
       return undefined;
     } catch (error) {
       if (error instanceof Discontinuity && error.kind === "behind") return undefined;
@@ -298,29 +336,42 @@ export class Archiver {
   }
 
   /**
-   * Continues the newest timeline, or else the one that this process wrote, since a copy of the cluster may have begun
-   * a newer one. Otherwise returns the reason for a new timeline. A member that seems to be behind the timeline gets
-   * `waitMs` to confirm that it is current.
+   * Continues the cluster's newest timeline, or the head's if the newest is of another Raft log. Otherwise returns the
+   * reason for a new timeline, or undefined if another cluster owns the archive. A member that seems to be behind the
+   * timeline gets `waitMs` to confirm that it is current.
    */
-  async #resume(poll: Poll, waitMs: number | undefined): Promise<Writer | Discontinuity> {
-    const { timeline: newest } = await this.#archive.newestTimeline(poll.run.cluster);
-    this.#newestFolder = newest?.name.folder;
-    const previous = this.#previous?.end.timeline;
-    const isOwnOlder = this.#previous?.run === poll.run && previous!.name.folder !== newest?.name.folder;
-    let reason: Discontinuity | undefined;
-    for (const timeline of [newest, isOwnOlder ? previous : undefined]) {
-      if (timeline === undefined) continue;
-      const found = await this.#resumeTimeline(timeline, poll, waitMs);
-      if (found instanceof Writer) return found;
-      this.#abandon(timeline, found);
-      reason ??= found;
+  async #resume(poll: Poll, waitMs: number | undefined): Promise<Writer | Mismatch | undefined> {
+    const { run } = poll;
+    // A member that has restarted may have another data directory, whose log has not diverged.
+    for (const [folder, { kind }] of run === this.#comparedRun ? [] : this.#abandoned) {
+      if (kind === "diverged") this.#abandoned.delete(folder);
     }
-    return reason ?? this.#abandoned?.cause ?? new Discontinuity("first", "the cluster has no timeline yet");
+    this.#comparedRun = run;
+    const { timeline: newest } = await this.#archive.newestTimeline(run.cluster);
+    this.#newestFolder = newest?.name.folder;
+    if (newest === undefined) return { cause: new Discontinuity("first", "the cluster has no timeline yet") };
+    let timeline = newest;
+    let found = await this.#resumeTimeline(timeline, poll, waitMs);
+    if (found instanceof Discontinuity && found.kind === "diverged") {
+      const named = parseTimelineName((await this.#archive.heads.read()).owner?.timeline ?? "");
+      if (named?.cluster === run.cluster && named.folder < newest.name.folder) {
+        this.#abandon(newest, found);
+        timeline = new Timeline(this.#options, named);
+        found = await this.#resumeTimeline(timeline, poll, waitMs);
+      }
+    }
+    if (!(found instanceof Discontinuity)) return found;
+    this.#abandon(timeline, found);
+    return { cause: found, compared: timeline.name.folder };
   }
 
-  async #resumeTimeline(timeline: Timeline, poll: Poll, waitMs: number | undefined): Promise<Writer | Discontinuity> {
+  async #resumeTimeline(
+    timeline: Timeline,
+    poll: Poll,
+    waitMs: number | undefined,
+  ): Promise<Writer | Discontinuity | undefined> {
     const { folder, id } = timeline.name;
-    if (this.#abandoned?.folder === folder) return this.#abandoned.cause;
+    if (this.#abandoned.has(folder)) return this.#abandoned.get(folder);
     const previous = this.#previous?.end.timeline.name.folder === folder ? this.#previous : undefined;
     try {
       const found = await findEnd(timeline, previous?.checkedIndex ?? Infinity);
@@ -333,18 +384,26 @@ export class Archiver {
         this.#unpointedBase = found.end.base.name;
       }
       const writer = await resume(this.#options, found, latest);
+      let isOwned = false;
+      try {
+        isOwned = await this.#tenure.resume(timeline, latest);
+      } finally {
+        if (!isOwned) await writer.close();
+      }
+      if (!isOwned) return undefined;
       if (previous === undefined) this.#survey.atMs = this.#checkedMs = -Infinity;
       this.#options.log.info("continuing the backup", { "timeline": id, "entry": found.end.position.index });
       return writer;
     } catch (error) {
       if (error instanceof LogGoneError || error instanceof WalError) return new Discontinuity("gap", error.message);
       const cause = this.#discontinuityOf(error);
-      if (cause.isTemporary) throw cause;
+      if (cause.isTemporary || cause.kind === "shared") throw cause;
       return cause;
     }
   }
 
-  async #beginTimeline({ kind, message }: Discontinuity): Promise<Writer> {
+  /** Returns undefined if this cluster does not own the archive. */
+  async #beginTimeline({ cause: { kind, message }, compared }: Mismatch): Promise<Writer | undefined> {
     const { clock, entropy, log } = this.#options;
     this.#previous = undefined;
     this.#begunMs = this.#begunMs.filter((ms) => clock.monotonicMs() - ms < BASE_PAUSE_MS);
@@ -353,6 +412,10 @@ export class Archiver {
     }
     // Wait for a running base upload, which uses the same local file for its copy of the database.
     await this.#upkeep.running;
+    const comparison: Comparison = { compared, match: kind === "diverged" ? "different" : "unknown" };
+    const ask = () => this.#tenure.ask(comparison, () => this.#observer.observeCurrent());
+    const grant = await ask();
+    if (grant === undefined) return undefined;
     const before = await this.#observer.observeCurrent();
     const { run } = before;
     run.holdIndex = before.status.appliedIndex;
@@ -362,27 +425,36 @@ export class Archiver {
       this.#options,
       timelineName(run.cluster, (others.at(-1)?.name.number ?? 0) + 1, random),
     );
-    const reason = kind as Origin["reason"];
+    const isNewLog = grant.logId === undefined && others.some(({ name }) => grant.replaced.includes(name.folder));
+    const reason = isNewLog ? "diverged" : kind as Origin["reason"];
     const history = await this.#options.recordedIncarnation?.(run.cluster);
-    // The record of a restore is outside the member's own folder, and so it may have outlived the restored data.
-    const previousCluster = history?.ancestors.length ? await this.#options.restoredFrom() : "";
-    const { revision } = before.status;
-    const logId = await logIdOf(timeline, others, { hasDiverged: reason === "diverged", revision });
+    const logId = grant.logId ?? (reason === "diverged" ? timeline.name.id : "");
     // Nothing is archived without this base, so the cause shows at once.
     const lack = this.#upkeep.spaceWarning = await spaceLack(this.#options, before);
     if (lack !== undefined) throw new BackupError(`${this.#options.workDirectory} ${lack.text}`);
     const { manifest: base, poll } = await uploadBase(this.#options, this.#observer, before, timeline, {
       reason,
-      previousCluster,
+      previousCluster: "",
       history,
       logId,
     });
     // Do not reuse this folder name: the next upload may create the timeline even if its response is lost.
     this.#random = undefined;
+    try {
+      // During the upload, another archiver may have begun a timeline, or a silent owner may have returned.
+      const confirmed = await ask();
+      if (confirmed?.previous.number !== grant.previous.number) {
+        throw new Discontinuity("shared", "another archiver has written to the backup");
+      }
+      await this.#tenure.take(confirmed, timeline);
+    } catch (error) {
+      await removePieces(timeline, base.name).catch(() => {});
+      throw error;
+    }
     await completeBase(this.#options, timeline, base);
     this.#begunMs.push(clock.monotonicMs());
     await this.#archive.register(timeline, base);
-    this.#abandoned = undefined;
+    this.#abandoned.clear();
     this.#newestFolder = timeline.name.folder;
     this.#lateness.reset();
     this.#checkedMs = clock.monotonicMs();
@@ -391,7 +463,6 @@ export class Archiver {
       "timeline": timeline.name.id,
       "reason": message,
     });
-    await this.#lookForRivals(timeline, run);
     this.#removeExpired(timeline);
     return new Writer(run, await openCursor(this.#options, poll, base.index), {
       timeline,
@@ -413,6 +484,7 @@ export class Archiver {
     if (nowMs - this.#checkedMs < this.#checkMs) return;
     const { timeline, base, position } = writer.end;
     await this.#archive.begin();
+    await this.#tenure.checkHead();
     await writer.requireEnd();
     const newest = (await this.#archive.newestTimeline(writer.run.cluster)).timeline?.name.folder ?? "";
     if (newest > (this.#newestFolder ?? "")) throw new Discontinuity("shared", `another archiver has begun ${newest}`);
@@ -420,12 +492,6 @@ export class Archiver {
     await this.#scrubber.check(position.index);
     await writer.storeHeartbeat();
     this.#checkedMs = nowMs;
-    await this.#lookForRivals(timeline, writer.run);
-  }
-
-  /** A failure is ignored: this serves only a condition, and the credentials may not cover other clusters' objects. */
-  async #lookForRivals(timeline: Timeline, { members }: MemberRun): Promise<void> {
-    await this.#rivals.look(timeline, members?.peerUrls ?? []).catch(() => {});
   }
 
   /** Starts or completes a new base when one is due. The upload runs in the background, and does not delay the log. */
@@ -474,7 +540,8 @@ export class Archiver {
 
   async #surveyTimeline(timeline: Timeline): Promise<void> {
     const atMs = this.#options.clock.monotonicMs();
-    if (atMs - this.#survey.atMs < SURVEY_MS) return;
+    // An operator expects the first verification to show soon.
+    if (atMs - this.#survey.atMs < (this.#survey.verifiedMs === 0 ? this.#checkMs : SURVEY_MS)) return;
     const verified = await timeline.verified({ orRead: true });
     const bases = (await timeline.list("base/")).flatMap(({ name }) => parseManifestName(name) ?? []);
     const verifiedMs = bases.findLast(({ index }) => verified.includes(index))?.ms ?? 0;

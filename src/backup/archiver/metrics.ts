@@ -18,10 +18,12 @@ export interface ArchiverMetrics {
   readonly baseMs: number;
   /** The time of the newest base that `verify` has checked. */
   readonly verifiedMs: number;
-  /** The IDs of clusters in the same archive that would prevent an automatic restore of this timeline. */
-  readonly sharedWith: readonly string[];
-  /** The folders of unrelated timelines, because of which a restore of the newest state is refused. */
-  readonly unrelatedFolders?: readonly string[];
+  /** Whether the archive was read, and has nothing to restore. Otherwise a `restorableMs` of 0 means "unknown". */
+  readonly isEmpty: boolean;
+  /** This is set while the archiver does not own the archive, and so stores nothing. */
+  readonly obstacle?: Condition | undefined;
+  /** This is set once the archive has vanished under the archiver. */
+  readonly loss?: Condition | undefined;
   /** The random ID of the directory of a `file://` backup. The process adds it, since the archiver knows no stores. */
   readonly directoryId?: string | undefined;
   /** Whether the last upload of a base, or the last removal of expired objects, has failed. */

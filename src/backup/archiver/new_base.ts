@@ -122,6 +122,6 @@ async function linkAt(parts: BaseParts, poll: Poll, index: number, term: number)
   }
 }
 
-async function removePieces({ parts: { objects } }: Timeline, manifestName: string): Promise<void> {
+export async function removePieces({ parts: { objects } }: Timeline, manifestName: string): Promise<void> {
   for (const { name } of await objects.list(folderOf(manifestName))) await objects.remove(name);
 }

@@ -4,8 +4,7 @@
  *
  * Age is measured by the bases that followed, and never by the current time, so a wrong clock deletes nothing.
  *
- * A timeline expires by the age of a successor, which carries on its data (succession.ts). Another cluster ID's
- * timelines expire only if this cluster was made from them by `backup restore`, or by `recover` with the backup.
+ * A timeline expires by the age of a successor, and only if the archive's head lists it as replaced (heads.ts).
  */
 
 import { timeText } from "../../base/text/time_text.ts";
@@ -14,7 +13,6 @@ import type { Archive } from "../archive.ts";
 import type { Manifest } from "../format.ts";
 import { readTimeline } from "../recording.ts";
 import { entryPointerName, folderOf, indexText, isManifestName, parseChunkName, parseHeartbeatName } from "../names.ts";
-import { type Lineage, lineageOf, lineOf } from "../succession.ts";
 import type { Timeline } from "../timeline.ts";
 
 export interface Retention {
@@ -79,42 +77,25 @@ async function trim(timeline: Timeline, retention: Retention): Promise<void> {
   });
 }
 
-interface Candidate extends Lineage {
-  readonly timeline: Timeline;
-  readonly bases: readonly Manifest[];
-}
-
-/**
- * A timeline expires when a base of a successor is as old as the retention, and the timeline had ended before that base.
- * The second condition spares a copy of the cluster that is still running.
- */
+/** A timeline expires when a base of a successor is as old as the retention, and the timeline had ended before that base. */
 async function expireTimelines(archive: Archive, live: Timeline, retention: Retention): Promise<void> {
-  const all = await candidatesOf(archive, live.name.cluster);
-  const own = all.find(({ timeline }) => timeline.name.folder === live.name.folder);
-  if (own === undefined) return;
-  const line = lineOf(own, all);
-  const earlier = all.slice(0, all.indexOf(own) + 1);
-  const cutoff = oldestNeeded(earlier.filter((one) => line.has(one)).flatMap(({ bases }) => bases), retention);
+  const { owner } = await archive.heads.read();
+  if (owner?.timeline !== live.name.folder) return;
+  const timelines = await archive.timelines();
+  const chain: { timeline: Timeline; bases: readonly Manifest[] }[] = [];
+  for (const folder of [...owner.replaced, owner.timeline]) {
+    const timeline = timelines.find(({ name }) => name.folder === folder);
+    if (timeline !== undefined && !owner.kept.includes(folder)) chain.push({ timeline, bases: await timeline.bases() });
+  }
+  const cutoff = oldestNeeded(chain.flatMap(({ bases }) => bases), retention);
   if (cutoff === undefined) return;
-  // The oldest go first, so that an interruption leaves no timeline without its link to the live one.
-  for (const one of earlier.slice(0, earlier.findIndex(({ bases }) => bases.includes(cutoff)))) {
-    // A timeline without a base, such as an interrupted upload, shows no lineage and can restore nothing.
-    if (line.has(one) || one.bases.length === 0) await expire(one.timeline, cutoff.ms);
+  const first = chain.findIndex(({ bases }) => bases.includes(cutoff));
+  for (const { timeline } of chain.slice(0, first)) await expire(timeline, cutoff.ms);
+  // An upload that was interrupted, or has lost the race for the head, leaves a folder that can restore nothing.
+  const { cluster, folder } = chain[first].timeline.name;
+  for (const timeline of timelines.filter(({ name }) => name.cluster === cluster && name.folder < folder)) {
+    if ((await readTimeline(timeline)).length === 0) await expire(timeline, cutoff.ms);
   }
-}
-
-/** Returns the timelines of a cluster and of those that it was restored from, oldest first. */
-async function candidatesOf(archive: Archive, cluster: string): Promise<Candidate[]> {
-  const found: Candidate[] = [];
-  const clusters = new Set([cluster]);
-  for (const id of clusters) {
-    for (const timeline of (await archive.timelines(id)).toReversed()) {
-      const bases = await timeline.bases();
-      found.unshift({ ...lineageOf(timeline, bases), timeline, bases });
-      if (bases[0]?.origin.previousCluster) clusters.add(bases[0].origin.previousCluster);
-    }
-  }
-  return found;
 }
 
 async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {

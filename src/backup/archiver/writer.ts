@@ -94,9 +94,10 @@ export class Writer {
 
   /**
    * Stores the entries that have waited for `delayMs`, and full chunks. `applied` is undefined if the member cannot be
-   * asked: then the WAL alone says what is committed. Rejects with Discontinuity.
+   * asked: then the WAL alone says what is committed. Rejects with Discontinuity, as `requireHead` does, which
+   * is awaited before each chunk.
    */
-  async storeLog(applied: WalPosition | undefined, delayMs: number): Promise<void> {
+  async storeLog(applied: WalPosition | undefined, delayMs: number, requireHead: () => Promise<void>): Promise<void> {
     const { notes } = this.run;
     const startIndex = this.#readIndex;
     let lastIndex = applied?.index;
@@ -111,6 +112,7 @@ export class Writer {
       // its member, it also yields to another archiver's heartbeat.
       const isStuck = applied === undefined && this.#end.vouched.note[0] < this.#end.position.index;
       if (!isChecked) await (isStuck ? this.requireEnd() : this.#requireNoOtherChunks());
+      await requireHead();
       await this.#storeChunk(count);
       // Under load there are always more entries. Return, so that the caller can do its other work.
       if (lastIndex !== undefined && this.#end.position.index >= lastIndex) break;

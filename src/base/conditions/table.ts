@@ -204,15 +204,20 @@ export const MEMBER_ROWS = {
     "cannot store a new base of its backup, or delete expired ones, so the backup grows",
     "check the space and the permissions at --backup-to, and the member's disk; its log gives the error. It retries a base after 10 minutes, and a deletion after the next base",
   ],
-  BACKUP_SHARED: [
-    "warning",
-    "shares its backup with {clusterIds}, so --restore-if-empty would wait, or restore other data",
-    "compare them with `keelson backup list`, and delete the folders of clusters that you have given up, and then any pointer that `keelson backup verify` names. Give each live cluster its own --backup-to, and make copies with --restore-from",
-  ],
-  BACKUP_UNRELATED: [
+  BACKUP_NOT_OWNED: [
     "problem",
-    "does not continue the data in {folders} of its backup, so a restore of the newest state is refused",
-    "compare the timelines with `keelson backup list`. If this cluster has the right data, give it another --backup-to, or delete those folders and then any pointer that `keelson backup verify` names. Otherwise restore with --timeline",
+    "stores no backup, because its --backup-to belongs to {owner}",
+    "compare them with `keelson backup list`. If this cluster is a copy, give it its own --backup-to. If it replaces the owner, run `keelson backup adopt --data-dir DIR` on this member's machine",
+  ],
+  BACKUP_TAKEOVER_PENDING: [
+    "warning",
+    "stores no backup yet: it takes over that of the cluster it was restored from once that has stored nothing for {silenceMs}",
+    "wait. If that cluster has stopped for good, `keelson backup adopt --data-dir DIR` ends the wait",
+  ],
+  BACKUP_VANISHED: [
+    "problem",
+    "has found its backup deleted, and begins it again, so earlier states cannot be restored",
+    "find out what deleted it, such as a lifecycle rule or a missing mount. Then restart this member, or run `keelson backup adopt --data-dir DIR` on its machine",
   ],
   BACKUP_RETENTION_SHORT: [
     "warning",
@@ -394,7 +399,7 @@ export const AUTOPILOT_ROWS = {
   BACKUP_UNREADABLE: waits("cannot read the backup: {error}"),
   BACKUP_MISSING: waits("--restore-from: {backupUrl} holds no backup"),
   BACKUP_AMBIGUOUS: waits(
-    `all members are empty, but the backup holds several clusters or timelines ({clusterIds}), and does not show which to continue. Compare them with \`keelson backup list\`. To choose, ${RESTORE} --cluster ID. Later delete the folders of the clusters that you have given up, or the next restore may wait too`,
+    `all members are empty, but the backup holds several clusters or timelines ({clusterIds}), and does not show which to continue. Compare them with \`keelson backup list\`. To choose, ${RESTORE} --cluster ID --timeline ID. Then run \`keelson backup adopt\` on that directory`,
   ),
   BACKUP_FOUND: waits(
     `all members are empty, but {restorer} has found a backup. To restore it, start all members with --restore-if-empty, or ${RESTORE}. For a new cluster, choose another --backup-to`,
@@ -445,7 +450,7 @@ export const AUTOPILOT_ROWS = {
   ),
   HELD_REPLACED_IN_BACKUP: held(
     "the backup at {backupUrl} shows that cluster {otherClusterId} has replaced it, up to revision {otherRevision}",
-    ". If that cluster is only a copy, stop it and lift the hold with: {liftCommand}. Make copies with --restore-from",
+    ". If that cluster is only a copy, stop it, lift the hold with: {liftCommand}, and take the backup back with `keelson backup adopt`. Make copies with --restore-from",
   ),
   PEER_HELD: ["conflict", "{hold}"],
   DISK_REVERTED: [
@@ -539,8 +544,8 @@ export const OBSERVED_ROWS = {
   ],
   BACKUP_UNKNOWN: [
     "warning",
-    "has an unknown state, since its archiver may be on a member that is down",
-    `\`keelson backup list\` shows what can be restored; if nothing, ${BACKUP_REMEDY}`,
+    "has an unknown state, since {cause}",
+    `\`keelson backup list\` shows what can be restored. If this lasts, ${BACKUP_REMEDY}`,
   ],
   NAMESPACES_UNENFORCED: [
     "warning",

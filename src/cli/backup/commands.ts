@@ -23,7 +23,7 @@ const CLUSTER: Flag = {
   name: "cluster",
   kind: "string",
   isSelector: true,
-  usage: "cluster ID, if several clusters were backed up to the URL at the same time",
+  usage: "use only the timelines of this cluster ID",
 };
 
 const TIMELINE: Flag = {
@@ -102,6 +102,23 @@ const RUN: Command = {
   requiredFlags: ["to", "data-dir"],
   argumentCount: 0,
   run: async (invocation) => (await import("./run.ts")).runBackup(invocation),
+};
+
+const ADOPT: Command = {
+  name: "adopt",
+  summary: "Makes a member's cluster the owner of its backup",
+  examples: ["backup adopt --data-dir /var/lib/keelson"],
+  description:
+    "Makes a member's cluster the owner of its backup, in place of another cluster or history. Restores then\n" +
+    "return this cluster's data, and the previous owner stores nothing. Its timelines stay, and expire only if\n" +
+    "this cluster was restored from them. Run it on the machine of one member, which may be running or stopped.",
+  flags: [
+    { name: "data-dir", kind: "string", isSelector: true, usage: "data directory of the member", completes: "file" },
+    { name: "work-dir", kind: "string", usage: "the --work-dir of 'backup run', if it has one", completes: "file" },
+  ],
+  requiredFlags: ["data-dir"],
+  argumentCount: 0,
+  run: async (invocation) => (await import("./adopt.ts")).adoptBackup(invocation),
 };
 
 const LIST: Command = {
@@ -221,5 +238,5 @@ export const BACKUP: Command = {
   group: "Cluster",
   summary: "Backs up a cluster continuously, and restores any moment",
   examples: ["backup run --to s3://bucket/prod --data-dir /var/lib/etcd", "backup list --from s3://bucket/prod"],
-  subcommands: [LIST, RESTORE, RUN, VERIFY],
+  subcommands: [ADOPT, LIST, RESTORE, RUN, VERIFY],
 };

@@ -6,6 +6,7 @@ import {
   exactTimeText,
   NoBackupError,
   type Origin,
+  ownershipOf,
   type Recording,
   shortfallText,
   type Span,
@@ -32,12 +33,14 @@ export async function listBackups({ flags, console }: Invocation): Promise<void>
   }
   const recordings = await recordingsIn(await opening);
   if (recordings.length === 0) console.out(`${flags.string("from")} holds no backup yet\n`);
+  const { owner } = ownershipOf(recordings);
   const clusters = [...Map.groupBy(recordings, ({ timeline }) => timeline.name.cluster)];
   const startOf = (own: Recording[]) => own.find(({ bases }) => bases.length > 0)?.bases[0].ms ?? 0;
   for (const [cluster, own] of clusters.sort((a, b) => startOf(a[1]) - startOf(b[1]))) {
     console.out(`cluster ${cluster}\n`);
     for (const recording of own) {
       const lines = linesOf(recording, new Set(await recording.timeline.verified()), recording === own[0]);
+      if (recording === owner && recordings.length > 1) lines.push(`(timeline ${owner.id} owns the backup)`);
       console.out(lines.map((line) => `  ${line}\n`).join(""));
     }
   }

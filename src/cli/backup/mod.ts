@@ -7,7 +7,7 @@
  *    but only while that leaves a reserve of free space.
  * 2. A restored directory or file appears complete and durable, or not at all.
  *
- * Read: commands; objects, member_source, parent, keeper, lineage, run; patient_objects, clusters, list, restore,
+ * Read: commands; objects, member_source, parent, keeper, records, run, adopt; patient_objects, clusters, list, restore,
  * verify.
  */
 

@@ -1,6 +1,6 @@
 /** `backup restore` writes the state at a point in time to a data directory or a snapshot file. */
 
-import { caveatsOf, endingAt, incarnationOf, type Replayed } from "../../backup/mod.ts";
+import { caveatsOf, endingAt, incarnationOf, type Replayed, stateAt } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -8,8 +8,7 @@ import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { readTarget } from "../moment.ts";
 import { bumpAbove, stateWriters } from "../utl/mod.ts";
-import { backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
-import { recordRestoredFrom } from "./lineage.ts";
+import { backupEnds, loadParts, selectedRecordings } from "./clusters.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
@@ -30,7 +29,7 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
         progress.check();
         line.show(() => `restoring: entry ${index}`);
       };
-      found = await selectedState(flags, { selected, ends, target, parts: { ...parts, progress } }, onProgress);
+      found = await stateAt(selected, target, { ...parts, progress }, onProgress);
       line.clear();
       return found.state.buckets();
     };
@@ -46,12 +45,8 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
       return more === 0n ? 0n : BigInt(newest - revision + unknownCount) + more;
     };
     const parent = () => {
-      const { recording: { timeline, end }, base } = found!;
-      return {
-        history: incarnationOf(timeline, base),
-        ranges: end!.ranges,
-        backupEndMs: ends.endMsOf(timeline.name.cluster),
-      };
+      const { recording } = found!;
+      return { history: incarnationOf(recording), ranges: recording.end!.ranges, backupEnd: ends.owned };
     };
     const { writeStateDirectory, writeStateFile } = await stateWriters();
     let place = output;
@@ -60,7 +55,6 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
     else await writeStateFile(output, readState, { console, bump, parent });
 
     const { state, ms, recording } = found!;
-    if (!isDry && output === "") await recordRestoredFrom(place, recording.timeline.name.cluster);
     const text = `revision ${state.revision} of ${timeText(ms)}`;
     const took = formatDuration(Math.round(performance.now() - beganMs));
     if (flags.boolean("for-parent")) {

@@ -15,10 +15,10 @@ import { badArguments, ExitCode, failed, type Invocation } from "../../terminal/
 import { openSession } from "../../connection/mod.ts";
 import { DirectoryId } from "./directory_id.ts";
 import { keepBackup } from "./keeper.ts";
-import { rangesOf, recordedIncarnation, rememberBackup, restoredFrom } from "./lineage.ts";
 import { memberSource } from "./member_source.ts";
 import { openObjects } from "./objects.ts";
 import { ParentMember } from "./parent.ts";
+import { rangesOf, recordedIncarnation, rememberBackup, workDirectoryOf } from "./records.ts";
 
 /** Growth of the WAL triggers a new base backup only after at least this many bytes since the last one. */
 const BACKUP_BASE_LOG_SIZE = 1024 * 1024 * 1024;
@@ -59,7 +59,6 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     crypto: systemCrypto,
     compression: systemCompression,
     entropy: systemEntropy,
-    restoredFrom: () => restoredFrom(dataDirectory),
     recordedIncarnation: (cluster) => recordedIncarnation(dataDirectory, cluster),
     rangesOf: (member) => rangesOf(dataDirectory, member),
     log,
@@ -72,7 +71,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     ),
     walDirectory: flags.string("wal-dir") || join(dataDirectory, "member", "wal"),
     databasePath: join(dataDirectory, "member", "snap", "db"),
-    workDirectory: flags.string("work-dir") || join(dataDirectory, BACKUP_DIRECTORY_NAME),
+    workDirectory: workDirectoryOf(flags),
     intervalMs: flags.duration("backup-interval"),
     baseIntervalMs: flags.duration("backup-base-interval"),
     baseLogSize: BACKUP_BASE_LOG_SIZE,

@@ -1,21 +1,11 @@
 /** `backup verify` replays the WAL from each base backup to the next, and compares the two states. */
 
-import {
-  type Archive,
-  BackupError,
-  chooseRecording,
-  type Finding,
-  type LoadParts,
-  type Recording,
-  stateAt,
-  verifyRecording,
-} from "../../backup/mod.ts";
+import { BackupError, chooseRecording, type Finding, type Recording, verifyRecording } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
-import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
-import { badArguments, ExitCode, failed, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, ExitCode, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
-import { backupEnds, chooseState, isChosenBy, loadParts, refusalToReplace, selectedRecordings } from "./clusters.ts";
+import { loadParts, selectedRecordings } from "./clusters.ts";
 
 const LABELS = { ok: "ok      ", note: "note    ", warning: "warning ", early: "MISSING ", problem: "PROBLEM " };
 /** The worst finding decides the verdict. */
@@ -41,7 +31,7 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
   };
   const onProgress = (index: number): void => line.show(() => `replaying: entry ${index}`);
   try {
-    const { archive, selected } = await selectedRecordings(invocation);
+    const { selected } = await selectedRecordings(invocation);
     if (selected.length === 0) throw failed(`${flags.string("from")} has no complete base`);
     const parts = await loadParts(flags, console);
     for (const recording of selected) {
@@ -52,7 +42,7 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
         onFinding({ kind: isReplaced && kind === "early" ? "warning" : kind, text });
       await verifyRecording(recording, parts, report, onProgress);
     }
-    const refusal = kinds.has("problem") ? undefined : await refusalOfChoice(flags, archive, selected, parts);
+    const refusal = kinds.has("problem") ? undefined : refusalOfChoice(selected);
     if (refusal !== undefined) {
       onFinding({ kind: "problem", text: `a restore of the newest state would be refused: ${refusal}` });
     }
@@ -84,26 +74,10 @@ function stalenessOf(selected: readonly Recording[], nowMs: number, ageMaxMs: nu
 }
 
 /** Intact timelines may still be ambiguous. Returns the reason if a restore could not choose among them. */
-async function refusalOfChoice(
-  flags: FlagValues,
-  archive: Archive,
-  selected: readonly Recording[],
-  parts: LoadParts,
-): Promise<string | undefined> {
-  if (selected.length === 1) return undefined;
-  const target = { kind: "newest" } as const;
-  // The choice depends on whether the state has keys. That needs a replay only if no recorded revision proves it.
-  const read = async (recordings: readonly Recording[]) => {
-    const { recording } = chooseRecording(recordings, target);
-    const { revision } = recording.end!;
-    if (revision > FIRST_REVISION) return { recording, state: { revision, close: () => Promise.resolve() } };
-    return await stateAt(recordings, target, parts);
-  };
+function refusalOfChoice(selected: readonly Recording[]): string | undefined {
   try {
-    const request = { selected, isChosen: isChosenBy(flags, target), ends: await backupEnds(archive) };
-    const { recording, state } = await chooseState(request, read);
-    await state.close();
-    return refusalToReplace(recording, selected, request.ends);
+    chooseRecording(selected, { kind: "newest" });
+    return undefined;
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     return error.message;

@@ -1,7 +1,8 @@
 /** Checks a cluster for what docs/production.md sets up. */
 
-import { type Condition, condition, conditionOf, find } from "../../base/conditions/condition.ts";
+import { type Condition, condition, type ConditionCode, conditionOf, find } from "../../base/conditions/condition.ts";
 import { nameOf } from "../../cluster/membership/mod.ts";
+import type { Finding } from "../../cluster/membership/mod.ts";
 import { backupText, type Survey } from "../overview/mod.ts";
 import { metricOf, sumOf } from "./measure.ts";
 import { keelsonsOf } from "./overview.ts";
@@ -22,10 +23,20 @@ export interface Sample {
   readonly atMs: number;
 }
 
+/** What a member reports about its archiver. */
+const ARCHIVER_CODES: readonly ConditionCode[] = [
+  "BACKUP_LATE",
+  "BACKUP_LACKS_SPACE",
+  "BACKUP_UPKEEP_FAILING",
+  "BACKUP_NOT_OWNED",
+  "BACKUP_TAKEOVER_PENDING",
+  "BACKUP_VANISHED",
+];
+
 /** Returns no condition if `findings` has one about the backup, which is then the verdict. */
-export function backupCondition(survey: Survey, findings: readonly Condition[]): Condition | undefined {
+export function backupCondition(survey: Survey, findings: readonly Finding[]): Condition | undefined {
   const { backup, members } = survey;
-  if (findings.some(({ code }) => code.startsWith("BACKUP_"))) return undefined;
+  if (findings.some(({ about }) => about === "backup") || find(findings, ...ARCHIVER_CODES)) return undefined;
   if (backup === "none") return conditionOf("BACKUP_ABSENT");
   const isStored = members.some(({ measured }) =>
     measured?.backup?.isRestorable && measured.backup.isFailing === false

@@ -74,7 +74,8 @@ export function withOverview(seen: Survey, overview: OverviewResponse | undefine
   const members = seen.members.map((one) => {
     const state = overview?.members.find(({ member_id: id }) => id === one.id);
     if (!state?.is_keelson) return one;
-    const backup = one.measured?.backup && { ...one.measured.backup, directoryId: state.backup?.directory_id };
+    const backup = one.measured?.backup &&
+      { ...one.measured.backup, isEmpty: state.backup?.is_empty, directoryId: state.backup?.directory_id };
     const conditions = one.response ? asConditions(parseJson(state.conditions)) ?? one.conditions : one.conditions;
     const uptimeMs = Number(state.now_ms - state.start_ms);
     const connections = one.connections ?? { connectedIds: state.connected_ids, uptimeMs };

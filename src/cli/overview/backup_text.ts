@@ -1,5 +1,6 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
+import type { Backup } from "../../client/messages/mod.ts";
 import type { Survey } from "./survey.ts";
 
 /** Describes the continuous backup in one line, whatever its state. Its problems are findings of their own. */
@@ -7,11 +8,12 @@ export function backupText({ backup }: Survey): string {
   if (backup === undefined) return "unknown, since not every member has reported on it";
   if (backup === "none") return "none; no member has --backup-to";
   const { restorable_ms: restorableMs, lag_ms: lagMs, verified_ms: verifiedMs } = backup;
-  if (restorableMs === 0n) return "nothing to restore yet";
+  if (backup.is_foreign) return "not stored, since another cluster or history owns it";
+  if (restorableMs === 0n) return backup.is_empty ? "nothing to restore yet" : "unknown";
   return [
     `restorable up to ${timeText(Number(restorableMs))}`,
     ...lagMs >= 1000n ? [`${formatDuration(1000 * Number(lagMs / 1000n))} behind`] : [],
-    verifiedMs === 0n ? "never verified" : `verified up to the base of ${timeText(Number(verifiedMs))}`,
+    verifiedMs === 0n ? "no verification recorded" : `verified up to the base of ${timeText(Number(verifiedMs))}`,
   ].join(", ");
 }
 
@@ -20,9 +22,15 @@ export function backupJson({ backup }: Survey): object {
   if (backup === undefined || backup === "none") return { state: backup ?? "unknown" };
   const timeOf = (ms: bigint): string | null => ms === 0n ? null : new Date(Number(ms)).toISOString();
   return {
-    state: backup.restorable_ms === 0n ? "empty" : "restorable",
+    state: stateOf(backup),
     restorableTime: timeOf(backup.restorable_ms),
     verifiedBaseTime: timeOf(backup.verified_ms),
     lagMs: Number(backup.lag_ms),
   };
+}
+
+function stateOf({ restorable_ms: restorableMs, is_empty: isEmpty, is_foreign: isForeign }: Backup): string {
+  if (isForeign) return "foreign";
+  if (restorableMs > 0n) return "restorable";
+  return isEmpty ? "empty" : "unknown";
 }

@@ -4,6 +4,7 @@ import { timeText } from "../../base/text/time_text.ts";
 import { CAN_RENAME_BUSY_DIRECTORY, canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import { IncarnationFile, type OfflineState } from "../../member/mod.ts";
 import { type ClusterMember, hasServed, idText, nameOf, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
+import { AUTOPILOT_RECORD_NAME } from "../../storage/data_directory.ts";
 import { archives } from "../backup/mod.ts";
 import {
   badArguments,
@@ -26,8 +27,6 @@ import { openStopped, readStopped, type StoppedMember } from "./stopped_member.t
 
 /** Revisions must stay safe integers, so this limit leaves half of that range for the new cluster's writes. */
 const REVISION_BUMP_MAX = 2n ** 52n;
-/** A member with --cluster-peers keeps this file in its data directory. */
-const AUTOPILOT_RECORD_NAME = "autopilot.json";
 /**
  * The advice to print if an earlier run has already recovered this member. It is generic, because autopilot.json has
  * moved with the old data, so it is unknown whether the member uses --cluster-peers.
@@ -77,7 +76,7 @@ async function finish(run: Run, stopped: StoppedMember, invocation: Invocation):
     await releaseForRename(stopped);
     await exchangeData(places);
   }
-  await conclude(run);
+  await removeRun(run);
   console.out(`Finished the recovery that was interrupted, with the flags of that run. ${nextStepsText(run)}`);
   const { history } = await recordOf(places.dataDirectory, stopped);
   return await warnOfOmitted(await archiveOf(invocation, places.dataDirectory), history, console)
@@ -95,12 +94,6 @@ async function releaseForRename({ state, directory }: StoppedMember): Promise<vo
   await directory.close();
 }
 
-async function conclude(run: Run): Promise<void> {
-  const { recordRestoredFrom } = await archives();
-  if (run.archivedCluster !== "") await recordRestoredFrom(run.places.dataDirectory, run.archivedCluster);
-  await removeRun(run);
-}
-
 async function recordOf(dataDirectory: string, { clusterId }: StoppedMember): Promise<IncarnationFile["record"]> {
   return (await IncarnationFile.open(systemDisk, dataDirectory, idText(clusterId))).record;
 }
@@ -111,7 +104,7 @@ async function recoverFrom(
   invocation: Invocation,
 ): Promise<number> {
   const { flags, console } = invocation;
-  const { backupEnds, chooseState, recordingsIn, loadParts } = await archives();
+  const { backupEnds, recordingsIn, loadParts } = await archives();
   const cluster = idText(stopped.clusterId);
   const opened = await archiveOf(invocation, dataDirectory);
   const { history, supersededBy } = await recordOf(dataDirectory, stopped);
@@ -135,9 +128,10 @@ async function recoverFrom(
   };
   const ends = await backupEnds(opened);
   const parts = await loadParts(flags, console);
-  const completed = await chooseState(
-    { selected, isChosen: false, ends },
-    (recordings) => completeLog(stopped, recordings.length === 0 ? undefined : { ...survivor, recordings }, parts),
+  const completed = await completeLog(
+    stopped,
+    selected.length === 0 ? undefined : { ...survivor, recordings: selected },
+    parts,
   );
   const { state, members, archivedCount, archiveEnd: archived } = completed;
   const self = ownEntry(stopped, members);
@@ -181,7 +175,7 @@ async function recoverFrom(
     history,
     ranges,
     isRecovery: true,
-    backupEndMs: ends.endMsOf(cluster) || undefined,
+    backupEnd: ends.owned,
     commitWithoutArchive: hasArchive ? undefined : stopped.log.commit,
   };
   const { writeLoneMember } = await stateWriters();
@@ -199,13 +193,12 @@ async function recoverFrom(
     name: self.name,
     clientUrl: self.clientUrls[0] ?? "URL",
     hasAutopilot,
-    archivedCluster: hasArchive ? cluster : "",
   };
   if (earlier?.places.layout.isDataInside === !places.layout.isDataInside) await removeRun(earlier);
   await writeRun(run);
   await releaseForRename(stopped);
   await exchange(places);
-  await conclude(run);
+  await removeRun(run);
   console.out(
     `${self.name} is now a single-member cluster at revision ${state.revision + bump}. ${nextStepsText(run)}`,
   );

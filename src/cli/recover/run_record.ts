@@ -18,8 +18,6 @@ export interface Run {
   readonly clientUrl: string;
   /** The old data had an autopilot.json. */
   readonly hasAutopilot: boolean;
-  /** The ID of the old cluster if the run had --archive, and otherwise empty. */
-  readonly archivedCluster: string;
 }
 
 export function writeRun({ places: { dataDirectory, layout }, ...facts }: Run): Promise<void> {
@@ -34,8 +32,7 @@ export function writeRun({ places: { dataDirectory, layout }, ...facts }: Run): 
 export async function readRun(dataDirectory: string, walDirectory: string): Promise<Run | undefined> {
   for (const isDataInside of [false, true]) {
     const bytes = await readSmallFile(systemDisk, pathOf(dataDirectory, isDataInside));
-    const { time, isWalInside, memberId, name, clientUrl, hasAutopilot, archivedCluster } =
-      bytes && parseObject(utf8Text(bytes)) || {};
+    const { time, isWalInside, memberId, name, clientUrl, hasAutopilot } = bytes && parseObject(utf8Text(bytes)) || {};
     if (typeof time !== "string" || !/^\w+$/.test(time)) continue;
     const layout: Layout = { time, isDataInside, isWalInside: isWalInside === true };
     return {
@@ -44,7 +41,6 @@ export async function readRun(dataDirectory: string, walDirectory: string): Prom
       name: String(name),
       clientUrl: String(clientUrl),
       hasAutopilot: hasAutopilot === true,
-      archivedCluster: String(archivedCluster),
     };
   }
   return undefined;

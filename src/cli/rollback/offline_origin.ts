@@ -1,6 +1,6 @@
 /** A state from a backup or a snapshot. Its large values stay on the disk until a page needs them. */
 
-import { caveatsOf, type Target } from "../../backup/mod.ts";
+import { caveatsOf, stateAt, type Target } from "../../backup/mod.ts";
 import { successor } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { abortError, prefixRange } from "../../client/mod.ts";
@@ -40,17 +40,17 @@ export interface Origin {
 
 export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, target: Target): Promise<Origin> {
   const { flags, console } = invocation;
-  const { backupEnds, loadParts, selectedRecordings, selectedState } = await archives();
+  const { backupEnds, loadParts, selectedRecordings } = await archives();
   const line = new LiveLine(console);
   try {
     const { archive, selected } = await selectedRecordings(invocation);
     const parts = await loadParts(flags, console);
     const onProgress = (index: number) => line.show(() => `reading the backup: entry ${index}`);
     const ends = await backupEnds(archive);
-    const found = await selectedState(flags, { selected, ends, target, parts }, onProgress);
+    const found = await stateAt(selected, target, parts, onProgress);
     const { state, recording, ms } = found;
     const { cluster } = recording.timeline.name;
-    const timeline = ends.timelines.find(({ id }) => id === recording.id)!;
+    const timeline = ends.timelines.find(({ name }) => name.folder === recording.name.folder)!;
     const descendants = ends.timelines.filter((other) => descentOf(other, timeline) !== undefined);
     const given = ["from", "backup-key-file", "work-dir"].filter((name) => flags.isSet(name));
     return {

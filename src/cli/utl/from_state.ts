@@ -22,6 +22,7 @@ import {
   writeMember,
 } from "./restored_member.ts";
 import { Buckets } from "./rewrite.ts";
+import { holdsNoMember } from "./staging.ts";
 
 type ReadState = (progress: FileProgress) => Promise<readonly BucketSource[]>;
 
@@ -43,7 +44,7 @@ export async function writeStateDirectory(
   using interruption = new RestoreInterruption(console);
   try {
     // Check the target directories first, because loading the state takes long.
-    await requireVacant(plan.dataDirectory, plan.walDirectory);
+    await requireVacant(plan.dataDirectory, plan.walDirectory, holdsNoMember);
     const buckets = Buckets.ofState(await interruption.race(readState(interruption.progress)));
     await writeMember({ ...plan, bump: bump(), parent: parent() }, buckets, console, interruption);
     return plan.dataDirectory;

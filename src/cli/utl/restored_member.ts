@@ -118,10 +118,10 @@ export class RestoreInterruption extends Interruption {
 }
 
 /** Throws a CommandError unless both directories are missing or empty. */
-export async function requireVacant(dataDirectory: string, walDirectory: string): Promise<void> {
+export async function requireVacant(dataDirectory: string, walDirectory: string, isFree = isVacant): Promise<void> {
   const dangling = await danglingLinkOn(dataDirectory) ?? await danglingLinkOn(walDirectory);
   if (dangling !== undefined) throw failed(dangling);
-  if (!await isVacant(dataDirectory)) {
+  if (!await isFree(dataDirectory)) {
     throw failed(`data-dir ${JSON.stringify(dataDirectory)} not empty or could not be read`);
   }
   if (walDirectory === "") return;

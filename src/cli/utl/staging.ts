@@ -9,7 +9,7 @@
 import * as fs from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { canonicalPath, copyOwner, systemDisk } from "../../io/system/mod.ts";
-import { LOST_AND_FOUND } from "../../storage/data_directory.ts";
+import { AUTOPILOT_RECORD_NAME, LOST_AND_FOUND } from "../../storage/data_directory.ts";
 import { randomSuffix } from "./data_directory.ts";
 
 /** Matches the temporary directory that a killed restore leaves inside its target. */
@@ -22,6 +22,23 @@ export async function isVacant(path: string): Promise<boolean> {
     if (stat === undefined) return true;
     return stat.isDirectory &&
       (await systemDisk.list(path)).every((name) => name === LOST_AND_FOUND || ABANDONED.test(name));
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Like `isVacant`, but also accepts plain files, such as the audit log of a member that has waited for a restore. They
+ * stay where they are. The autopilot's record is not accepted, since it would give the restored data another identity.
+ */
+export async function holdsNoMember(path: string): Promise<boolean> {
+  if (await isVacant(path)) return true;
+  try {
+    for (const name of await systemDisk.list(path)) {
+      if (name === LOST_AND_FOUND || ABANDONED.test(name)) continue;
+      if (name === AUTOPILOT_RECORD_NAME || (await systemDisk.stat(join(path, name)))?.isDirectory) return false;
+    }
+    return true;
   } catch {
     return false;
   }
@@ -42,7 +59,7 @@ export class StagedDirectory {
     this.#made = made;
   }
 
-  /** `given` must be missing or empty (see `isVacant`). Rejects with DiskError. */
+  /** `given` must be missing, or hold nothing that the contents would replace. Rejects with DiskError. */
   static async create(given: string): Promise<StagedDirectory> {
     const target = await canonicalPath(given);
     const made = await makeDurably(dirname(target));

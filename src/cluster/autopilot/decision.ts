@@ -51,24 +51,15 @@ export interface Listing {
 }
 
 export interface ArchivedTimeline extends KnownIncarnation {
-  /** The ID that `backup restore --timeline` accepts. */
-  readonly id: string;
+  /**
+   * The "owner" has the newest state, and the backup records that it took over from the "replaced" ones. A "rival" may
+   * have the newest state too, so that an operator has to choose. Only releases up to 0.11.0 write such a timeline.
+   */
+  readonly role: "owner" | "replaced" | "rival" | "other";
   /** The timeline's log, which counts as committed up to the last entry that an object's name mentions. */
   readonly log: FailoverLog;
   /** The highest revision that a readable object mentions. */
   readonly revision: number;
-  /** True if all backup timelines of this timeline's cluster are readable, and show that it never held a key. */
-  readonly isKeyless?: boolean;
-  /** The peer URLs of the cluster's members when the timeline was last written. Release 0.2.0 recorded none. */
-  readonly peerUrls?: readonly string[] | undefined;
-  /**
-   * Empty for timelines of releases up to 0.3.0. `members` then lists only the members whose IDs are keys of
-   * `history.marks`.
-   */
-  readonly memberIds: readonly string[];
-  /** When the timeline began and ended, in Unix milliseconds by its archivers' clocks; 0 if it cannot be read. */
-  readonly beganMs: number;
-  readonly endMs: number;
 }
 
 export interface Silence {

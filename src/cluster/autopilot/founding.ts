@@ -9,7 +9,7 @@
  * Without the promises, two coordinators with different DNS responses could each win a quorum for a plan of their own.
  */
 
-import { chooseTimeline } from "./archived.ts";
+import { timelineToRestore } from "./archived.ts";
 import { byName, combine, type Decision, namesOf, sizeDisagreement, type View, wait } from "./decision.ts";
 import { isBeyondOrdinals, ordinalOf } from "./ordinals.ts";
 import type { Founder, Plan, Report } from "./report.ts";
@@ -111,9 +111,11 @@ function draftFor({ own, commands, archived }: View, all: readonly Report[]): Dr
   const restorer = all.find(({ backup }) => backup === "present");
   if (restorer !== undefined) {
     const founders = foundersOf([restorer, ...all.filter((other) => other !== restorer)], own.size);
-    const choice = archived.length > 0 && chooseTimeline(archived, founders.map(({ peerUrl }) => peerUrl));
     const restore = { restorer: restorer.name, peerUrl: restorer.peerUrl, restoreCommand: commands.restore };
-    if (Array.isArray(choice)) return wait("BACKUP_AMBIGUOUS", { ...restore, clusterIds: choice });
+    if (archived.length > 0 && timelineToRestore(archived) === undefined) {
+      const clusterIds = [...new Set(archived.map(({ history }) => history.clusterId))];
+      return wait("BACKUP_AMBIGUOUS", { ...restore, clusterIds });
+    }
     if (all.every(({ restoresIfEmpty }) => restoresIfEmpty)) return { founders, restores: true };
     return wait("BACKUP_FOUND", restore);
   }

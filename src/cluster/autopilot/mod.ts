@@ -24,15 +24,14 @@
  * but neither takes part in Raft nor serves clients. The facts of a hold are written to the disk, so that the hold does
  * not depend on which peers are visible.
  *
- * The backup counts as evidence too (archived.ts). It shows that a cluster was replaced only if a descendant began
- * after that cluster had ended; one that ran beside it is a copy. Empty members restore only a cluster that began after
- * all its relatives had ended, and wait if the backup has unrelated clusters.
+ * The backup counts as evidence too (archived.ts). It records which cluster owns it, and which ones that has replaced.
+ * Empty members restore the owner. A disk of a replaced cluster is held, unless that cluster serves.
  *
  * Read: report, decision, founding, joining, verdict (with sides, archived and conflicts), steering (with roster,
  * resizing, listings and ordinals).
  */
 
-export { chooseTimeline, witnessesOf } from "./archived.ts";
+export { timelineToRestore, witnessesOf } from "./archived.ts";
 export {
   type ArchivedTimeline,
   combine,

@@ -11,7 +11,7 @@
  *   must yield to a serving cluster that has all its writes         set aside
  *   was replaced by a restore or `recover`                          held
  *   has forked from a serving quorum, while its own side has none   held
- *   was replaced, or has forked, according to the backup            held
+ *   was replaced, or has forked, according to the backup            held, unless its side serves
  *   was the only voter, and lacks committed entries                 set aside if no write is lost, or else held
  *   was removed                                                     set aside
  *   lacks entries that it had acknowledged to the leader            set aside, once the others can do without it
@@ -37,11 +37,10 @@ import {
   lacksCommitted,
   quorumOf,
 } from "../membership/mod.ts";
-import { isAt, ownTimelineOf, successorOfDisk } from "./archived.ts";
+import { ownTimelineOf, successorOfDisk } from "./archived.ts";
 import { describe, hold, keepHold, pause, stop } from "./conflicts.ts";
 import { byName, type Decision, type View } from "./decision.ts";
 import {
-  addressesOf,
   type DataDisk,
   hasAllWrites,
   isFreshRestore,
@@ -170,14 +169,14 @@ function forkedFromServing(sides: Sides): Decision | undefined {
  */
 function outdatedByBackup(sides: Sides): Decision | undefined {
   const { own, isServing, view: { archived, backupUrl } } = sides;
+  if (isServing) return undefined;
   const successor = successorOfDisk(own, archived);
-  if (successor !== undefined && (!isServing || descentOf(successor, own)?.isRecovery)) {
+  if (successor !== undefined) {
     const { history: { clusterId: otherClusterId }, revision: otherRevision } = successor;
     return hold(sides, "HELD_REPLACED_IN_BACKUP", { backupUrl, otherClusterId, otherRevision });
   }
   const timeline = ownTimelineOf(own, archived);
-  if (isServing || timeline === undefined || !isAt(timeline, addressesOf(own))) return undefined;
-  if (!areForked(timeline.log, own.log)) return undefined;
+  if (timeline === undefined || !areForked(timeline.log, own.log)) return undefined;
   return hold(sides, "HELD_FORKED_IN_BACKUP", { backupUrl, otherRevision: timeline.revision });
 }
 
@@ -290,7 +289,7 @@ function checked(verdict: Decision, { own, ownSide, otherSide, view }: Sides): D
     assert(isContained, "data is set aside only for a cluster that is not known to lack its writes");
   } else if (verdict.kind === "hold" && verdict.lasts === "disk") {
     const others = [...otherSide, ...view.archived];
-    const isRecovered = others.some((other) => descentOf(other, own)?.isRecovery);
+    const isRecovered = otherSide.some((other) => descentOf(other, own)?.isRecovery);
     assert(own.state !== "serving" || isRecovered || isFreshRestore(own), "only recover stops a serving quorum");
     const differs = ({ history, log }: (typeof others)[number]): boolean =>
       !isSameIncarnation(history, own.history) || areForked(log, own.log);

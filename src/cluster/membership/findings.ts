@@ -210,18 +210,26 @@ function ofBackup(members: readonly MemberHealth[]): Condition | false {
   }
   const lagMs = Math.max(...backups.map(({ lagMs }) => lagMs));
   const isLate = lagMs >= BACKUP_LAG_WARNING_MS;
+  const failing = members.filter(({ measured }) => measured?.backup?.isFailing).map(nameOf);
   if (backups.some(({ isRestorable }) => isRestorable)) {
     if (isLate) return condition("BACKUP_LATE", { lagMs: wholeSeconds(lagMs) });
-    const failing = members.filter(({ measured }) => measured?.backup?.isFailing);
-    return failing.length > 0 && condition("BACKUP_FAILING", { members: failing.map(nameOf) });
+    return failing.length > 0 && condition("BACKUP_FAILING", { members: failing });
   }
-  // The member that stores the backup may be down. "Nothing to restore" would then make an operator recover without the
-  // backup.
+  const reported = members.flatMap(({ conditions }) => conditions);
+  // The member's own finding says why nothing is stored.
+  if (find(reported, "BACKUP_NOT_OWNED", "BACKUP_TAKEOVER_PENDING")) return false;
+  // Only an archiver knows that the backup is empty. A wrong "nothing to restore" would make an operator do without it.
   const isAnyDown = members.some(({ name, response }) => name !== "" && response === undefined);
-  const empty = conditionOf(isAnyDown ? "BACKUP_UNKNOWN" : "BACKUP_EMPTY");
-  const cause = !isAnyDown && find(members.flatMap(({ conditions }) => conditions), "BACKUP_LACKS_SPACE");
+  const state = backups.some(({ isEmpty }) => isEmpty) ? conditionOf("BACKUP_EMPTY") : condition("BACKUP_UNKNOWN", {
+    cause: failing.length > 0
+      ? `the archiver's last attempt has failed on ${failing.join(", ")}`
+      : isAnyDown
+      ? "its archiver may be on a member that is down"
+      : "no archiver has reported on it yet",
+  });
   // The first copy of a large database takes a while.
-  return { ...empty, remedy: (cause || empty).remedy, severity: isLate ? "problem" : "warning" };
+  const remedy = (find(reported, "BACKUP_LACKS_SPACE") ?? state).remedy;
+  return { ...state, remedy, severity: isLate ? "problem" : "warning" };
 }
 
 function ofNamespaces(members: readonly MemberHealth[]): Found {

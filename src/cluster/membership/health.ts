@@ -49,6 +49,8 @@ export interface Measurements {
   readonly backup?: {
     readonly lagMs: number;
     readonly isRestorable: boolean;
+    /** Whether the archiver has read the backup, and found nothing to restore. */
+    readonly isEmpty?: boolean;
     /** Whether the archiver's last attempt has failed; undefined if the observer does not know. */
     readonly isFailing?: boolean;
     readonly directoryId?: string;
@@ -104,7 +106,7 @@ export interface Summary {
    * CORRUPT alarm is raised, no quorum can write its WAL, or a member accepts no credential that may write.
    */
   readonly failsPuts: boolean;
-  /** Whether a restore of the backup's newest state is refused until an operator chooses a timeline. */
+  /** Whether the backup lacks this cluster's data, and needs an operator: it is another cluster's, or has vanished. */
   readonly failsRestore: boolean;
 }
 
@@ -151,7 +153,7 @@ export function summaryOf(cluster: ClusterHealth): Summary {
     detail = [detail, ...flaws].join("; ");
   }
   const failsPuts = isStuck || all.some(({ effect }) => effect === "refusal") || stalledQuorumOf(members).length > 0;
-  const failsRestore = find(all, "BACKUP_UNRELATED") !== undefined;
+  const failsRestore = find(all, "BACKUP_NOT_OWNED", "BACKUP_VANISHED") !== undefined;
   const hasConflict = conflict !== undefined;
   return { state, text: `${STATES[state]}: ${detail}`, isServing, hasConflict, failsPuts, failsRestore };
 }

@@ -39,17 +39,22 @@ export interface Ancestor extends IncarnationId, LogPosition {
   readonly ranges?: readonly TermRange[] | undefined;
   /** True if `recover` took the data, which means that an operator has declared the ancestor's quorum lost. */
   readonly isRecovery?: boolean | undefined;
-  /**
-   * The end time of the ancestor's backup when the new incarnation was made, by the clocks of the processes that wrote
-   * the backup. Set only if the backup was read.
-   */
-  readonly backupEndMs?: number | undefined;
+  /** Where the backup ended when the new incarnation was made from it. Unset if it was not read, or had no clear owner. */
+  readonly backupEnd?: BackupEnd | undefined;
   /** The index of the last entry that `recover` knew to be committed. Set only if it ran without --archive. */
   readonly commitWithoutArchive?: number | undefined;
 }
 
+/** The end of the timeline that owns a backup. It is only compared for equality, to see whether the owner has run since. */
+export interface BackupEnd {
+  /** The timeline's folder. */
+  readonly timeline: string;
+  readonly index: number;
+  readonly ms: number;
+}
+
 /** The source data of a restore or `recover`, from which the new incarnation's ancestors are built. */
-export interface Parent extends Pick<Ancestor, "isRecovery" | "backupEndMs" | "commitWithoutArchive"> {
+export interface Parent extends Pick<Ancestor, "isRecovery" | "backupEnd" | "commitWithoutArchive"> {
   readonly history: Incarnation;
   readonly ranges: readonly TermRange[];
 }
@@ -79,15 +84,6 @@ export function areRelated(a: KnownIncarnation, b: KnownIncarnation): boolean {
   return a.history.clusterId === b.history.clusterId || ancestorIn(a, b) !== undefined ||
     ancestorIn(b, a) !== undefined ||
     a.history.ancestors.some((one) => b.history.ancestors.some((other) => isSameSource(one, other)));
-}
-
-/**
- * Whether `a` is known to be made from `b`, or both from a third. A snapshot that names no cluster proves nothing, since
- * unrelated clusters with the same flags have the same member IDs.
- */
-export function hasDataOf(a: Incarnation, b: Incarnation): boolean {
-  const named = a.ancestors.filter(({ clusterId }) => clusterId !== "");
-  return named.some((one) => [b, ...b.ancestors].some((other) => isSameIncarnation(one, other)));
 }
 
 /** The ancestors of an incarnation that is made from `parent` at `position`. */

@@ -1,7 +1,9 @@
 import { type Signal, signal } from "@preact/signals";
 import { useState } from "preact/hooks";
 import type { Backup } from "../../client/messages/mod.ts";
+import { asConditions, find } from "../../base/conditions/condition.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
+import { parseJson } from "../../base/text/json_text.ts";
 import { overview, overviewProblem } from "../cluster.ts";
 import { Kept } from "../kept.ts";
 import { word } from "../parts/command.tsx";
@@ -39,6 +41,8 @@ export function Backups() {
           ? <p class="quiet">Loading</p>
           : state.backup === undefined
           ? <NoBackup />
+          : state.backup.is_foreign
+          ? <ForeignBackup />
           : <BackupView backup={state.backup} />}
       </div>
     </>
@@ -58,6 +62,21 @@ function NoBackup() {
         A backup by <code>keelson backup run</code> is not shown here. Check it with <code>keelson backup list</code>.
       </p>
     </Empty>
+  );
+}
+
+function ForeignBackup() {
+  const member = overview.value!.members.find(({ backup }) => backup?.is_foreign);
+  const conditions = asConditions(parseJson(member?.conditions ?? "")) ?? [];
+  const obstacle = find(conditions, "BACKUP_NOT_OWNED", "BACKUP_TAKEOVER_PENDING");
+  return (
+    <div class="section">
+      <p class="verdict bad" role="status">
+        <Icon name="bad" />
+        Nothing is being stored: another cluster or history owns the backup
+      </p>
+      {obstacle !== undefined && <p>{member!.name} {obstacle.text}. Remedy: {obstacle.remedy}.</p>}
+    </div>
   );
 }
 
@@ -87,8 +106,7 @@ function BackupView({ backup }: { readonly backup: Backup }) {
           ? (
             <p>
               The server log of {keeper ?? "the members"}{" "}
-              has the cause. Check that the location exists and is writable. Nothing is lost while the members keep
-              their disks.
+              has the cause. Nothing is lost while the members keep their disks.
             </p>
           )
           : keeper !== undefined && (
@@ -113,7 +131,7 @@ function BackupView({ backup }: { readonly backup: Backup }) {
             </Fact>
             <Fact name="Last base" note={time(baseMs)}>{ago(baseMs)}</Fact>
             <Fact name="Verified base" note="A new result of keelson backup verify shows within 10 minutes">
-              {verifiedMs === 0n ? "None yet" : `From ${ago(verifiedMs)}`}
+              {verifiedMs === 0n ? "None recorded" : `From ${ago(verifiedMs)}`}
             </Fact>
           </dl>
           {restorableMs > 0n && <Restore restorableMs={Number(restorableMs)} />}
@@ -132,8 +150,10 @@ function verdictOf(backup: Backup, isLate: boolean): string {
   }
   if (isLate && lagMs < BACKUP_LAG_WARNING_MS) return `The backup was last confirmed ${ago(restorableMs)}`;
   if (isLate) return `Changes of the last ${lag} are not stored`;
-  if (!isOnDuty) return "No member is storing the backup";
-  if (firstMs === 0n) return "Waiting for the base of a new timeline";
+  if (!isOnDuty) return "No reachable member is storing the backup";
+  if (firstMs === 0n) {
+    return backup.is_empty ? "Waiting for the first base" : "The state of the backup is not known yet";
+  }
   return lagMs < 1000n ? "Every change is stored" : `Every change is stored, except for the last ${lag}`;
 }
 

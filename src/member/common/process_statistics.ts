@@ -18,6 +18,10 @@ export interface BackupMetrics {
   readonly baseMs: number;
   readonly verifiedMs: number;
   readonly failureCount: number;
+  /** Whether the backup is known to have nothing to restore. */
+  readonly isEmpty: boolean;
+  /** This is set while another cluster or history owns the backup. */
+  readonly obstacle?: object | undefined;
   readonly directoryId?: string | undefined;
 }
 

@@ -87,6 +87,8 @@ export class MemberMetrics {
       },
       backup: backup && {
         isOnDuty: backup.isOnDuty,
+        isEmpty: backup.isEmpty,
+        isForeign: backup.obstacle !== undefined,
         timeline: backup.timeline,
         location: backup.location,
         keyFile: backup.keyFile,

@@ -1,7 +1,7 @@
 /** Lists and restores backups for the autopilot. */
 
 import { randomUUID } from "node:crypto";
-import { chooseTimeline, type Decision, type Plan, type Report, wait } from "../../cluster/autopilot/mod.ts";
+import { type Decision, type Plan, type Report, timelineToRestore, wait } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import { systemDisk as disk } from "../../io/system/mod.ts";
 import type { Logger } from "../../io/log.ts";
@@ -88,7 +88,7 @@ export async function restoreBackup(
   if (source.state !== "present") throw failure(source.problem ?? "it holds no backup");
   const isAmbiguous = (): boolean =>
     source.state === "present" &&
-    Array.isArray(chooseTimeline(source.archived, founders.map(({ peerUrl }) => peerUrl)));
+    timelineToRestore(source.archived) === undefined;
   if (isAmbiguous()) return false;
   const { dataDir, walDir, isWalDirDedicated } = config;
   // Use a unique directory, because the restore process of a killed member may still be writing to an earlier one.
@@ -105,7 +105,7 @@ export async function restoreBackup(
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
   ], 0);
   if (problem !== undefined) {
-    // The command lists the backup itself, and a copy of the cluster may have written to it since the last listing.
+    // The command lists the backup itself, and an archiver of an earlier release may have written to it since the last listing.
     await source.refresh(0);
     if (isAmbiguous()) return false;
     throw failure(
@@ -120,13 +120,10 @@ export async function restoreBackup(
       throw refusal;
     });
   }
-  for (const name of ["backup", "member"]) {
-    if (await disk.stat(`${staging}/data/${name}`) === undefined) continue;
-    const target = `${dataDir}/${name}`;
-    if (await disk.stat(target) !== undefined) await disk.rename(target, `${dataDir}/removed-${name}-${randomUUID()}`);
-    await disk.rename(`${staging}/data/${name}`, target);
-    await disk.syncDirectory(dataDir);
-  }
+  const member = `${dataDir}/member`;
+  if (await disk.stat(member) !== undefined) await disk.rename(member, `${dataDir}/removed-member-${randomUUID()}`);
+  await disk.rename(`${staging}/data/member`, member);
+  await disk.syncDirectory(dataDir);
   if (stagedWal !== undefined) {
     await disk.rename(stagedWal, walDir);
     await syncParent(disk, cleanPath(walDir));

@@ -15,11 +15,11 @@ import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { cleanPath } from "../../io/path.ts";
+import { AUTOPILOT_RECORD_NAME } from "../../storage/data_directory.ts";
 import { LOST_AND_FOUND, syncParent } from "../../storage/path.ts";
 import { LogFollower, Wal } from "../../storage/wal/mod.ts";
 import { type DiskRecord, parseRecord } from "./formats.ts";
 
-const RECORD_NAME = "autopilot.json";
 const UNUSED_SUFFIX = "-unused";
 export const DATABASE_PATH = "member/snap/db";
 
@@ -33,10 +33,10 @@ export interface DiskStateParts {
 
 /** Returns undefined if there is no record. Rejects with a DiskError, or with an Error if the record is damaged. */
 export async function readRecord(disk: Disk, dataDir: string): Promise<DiskRecord | undefined> {
-  const bytes = await readSmallFile(disk, `${dataDir}/${RECORD_NAME}`);
+  const bytes = await readSmallFile(disk, `${dataDir}/${AUTOPILOT_RECORD_NAME}`);
   const record = bytes && parseRecord(utf8Text(bytes));
   if (bytes === undefined || record !== undefined) return record;
-  throw new Error(`${dataDir}/${RECORD_NAME} is damaged: remove that file, and start again`);
+  throw new Error(`${dataDir}/${AUTOPILOT_RECORD_NAME} is damaged: remove that file, and start again`);
 }
 
 export class DiskState {
@@ -49,7 +49,7 @@ export class DiskState {
 
   private constructor(parts: DiskStateParts) {
     this.#parts = parts;
-    this.#path = `${parts.config.dataDir}/${RECORD_NAME}`;
+    this.#path = `${parts.config.dataDir}/${AUTOPILOT_RECORD_NAME}`;
     this.#record = this.#fresh();
   }
 

@@ -12,15 +12,15 @@ const RETRY_MS = 2000;
 
 export interface FoundingParts {
   readonly config: Config;
-  readonly backup: Pick<BackupLookout, "address" | "flags" | "state" | "archived" | "problem" | "refresh">;
+  readonly backup: Pick<BackupLookout, "address" | "flags" | "state" | "problem" | "refresh">;
   readonly tasks: Pick<TaskGroup, "sleep">;
   readonly log: Logger;
   readonly onWait: (reasons: readonly Condition[]) => void;
 }
 
 /**
- * Resolves to the result of `askPeers` once a peer runs the cluster, or the backup is known to hold no keys. It waits
- * while the backup cannot be read, and rejects with a ConfigError if the backup holds keys.
+ * Resolves to the result of `askPeers` once a peer runs the cluster, or the backup is known to be empty. It waits
+ * while the backup cannot be read, and rejects with a ConfigError if the backup holds a cluster.
  */
 export async function foundUnlessBackedUp(
   parts: FoundingParts,
@@ -34,10 +34,10 @@ export async function foundUnlessBackedUp(
     // The peers were asked again after the backup was read, since they may have founded the cluster and written it.
     if (backup.state !== "unknown") throw refusalOf(parts);
     await backup.refresh(0);
-    const { problem, state, archived } = backup;
+    const { problem, state } = backup;
     if (state !== "unknown") {
       onWait([]);
-      if (archived.every(({ isKeyless }) => isKeyless)) return origin;
+      if (state === "empty") return origin;
       continue;
     }
     onWait([condition("BACKUP_UNREADABLE", { error: problem ?? "its listing is invalid" })]);

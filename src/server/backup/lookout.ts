@@ -14,16 +14,11 @@ const Count = v.pipe(v.number(), v.integer(), v.minValue(0));
 /** The output of `backup list --for-parent`. */
 const TimelinesSchema = v.object({
   timelines: v.array(v.object({
-    id: v.string(),
+    role: v.picklist(["owner", "replaced", "rival", "other"]),
     history: v.custom<Incarnation>(isIncarnation),
     log: v.custom<FailoverLog>(isFailoverLog),
     revision: Count,
-    peerUrls: v.optional(v.array(v.string())),
-    memberIds: v.optional(v.array(v.string()), []),
     members: v.array(v.object({ id: v.string() })),
-    isKeyless: v.boolean(),
-    beganMs: Count,
-    endMs: Count,
   })),
 });
 

@@ -49,7 +49,7 @@ const NO_STATISTICS: ArchiverMetrics = {
   lagSize: 0,
   baseMs: 0,
   verifiedMs: 0,
-  sharedWith: [],
+  isEmpty: false,
 };
 
 export class BackupSupervisor {

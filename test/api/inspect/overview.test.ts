@@ -43,6 +43,7 @@ test("the overview tells how the backup is doing, and only an administrator wher
     lagMs: 2500.4,
     baseMs: 1000,
     failureCount: 0,
+    isEmpty: false,
     verifiedMs: 0,
   };
   const member = await TestMember.start({

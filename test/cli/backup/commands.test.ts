@@ -1,10 +1,9 @@
 /** `backup list|restore|verify` on an archive that a simulated member has left in a directory. */
 import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PatientObjects } from "../../../src/cli/backup/patient_objects.ts";
-import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { TestMember } from "../../harness/member.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { writeStore } from "../../backup/disasters.ts";
@@ -84,7 +83,8 @@ test("a restored cluster has an ID of its own unless a token is given, and knows
   const restore = async (name: string, ...flags: string[]) => {
     const data = join(directory, "tokens", name);
     const { out } = await backup("restore", ...from, "--data-dir", data, ...flags);
-    expect(out).toContain(`cluster ${readFileSync(join(data, "backup/restored-from"), "utf8").trim()},`);
+    const { history } = JSON.parse(readFileSync(join(data, "member/history"), "utf8"));
+    expect(out).toContain(`cluster ${history.ancestors[0].clusterId},`);
     const snap = join(data, "member/snap");
     return readFileSync(join(snap, readdirSync(snap).find((name) => name.endsWith(".snap"))!), "hex");
   };
@@ -162,8 +162,8 @@ test("a rollback from another cluster's backup needs --force", async () => {
   }
 });
 
-/** A backup of a member with keys, and then of a member that started empty. */
-async function withLaterMember(member: { clusterToken?: string }, hasKey = false) {
+/** A backup of a member with keys, and then of a member that started empty and has adopted it. */
+async function withLaterMember(member: { clusterToken?: string }) {
   const world = await BackupWorld.start(1);
   await world.pass(5, 1);
   await world.archive(true);
@@ -171,43 +171,53 @@ async function withLaterMember(member: { clusterToken?: string }, hasKey = false
   await world.server.stop();
   await clock.advance(600_000);
   world.server = await TestMember.start({ seed: 2, clock, member });
-  if (hasKey) await world.server.call(KV.method.put, { key: Uint8Array.of(1) });
   world.startArchiver();
-  await world.pass(25);
+  await world.adopt();
+  await world.pass(5);
   const [first, later] = [firstId, world.server.member.clusterId].map((id) => id.toString(16));
   await world.server.stop();
-  return { first, later, store: writeStore(world, mkdtempSync(join(directory, "later-"))) };
+  return { first, later, world };
 }
 
-test("the empty timeline of a wiped member is not restored, and each printed choice works", async () => {
-  const { store } = await withLaterMember({});
+test("without a head, a wiped member's timeline is not restored, and each printed choice works", async () => {
+  const { world } = await withLaterMember({});
+  world.removeHeads();
+  const store = writeStore(world, mkdtempSync(join(directory, "later-")));
   const { code, error } = await backup("restore", "--from", store, "--data-dir", join(directory, "wiped"));
   expect(code).toBe(1);
   expect(readdirSync(directory)).not.toContain("wiped");
-  const choices = [...error.matchAll(/(--cluster \S+ --timeline \S+) +\(up to (revision \d+)/g)];
+  const choices = [...error.matchAll(/(--cluster \S+ --timeline \S+) .* to (revision \d+)/g)];
   expect(choices).toHaveLength(2);
   for (const [, flags, revision] of choices) {
-    expect((await backup("restore", "--from", store, "--dry-run", ...flags.split(" "))).out).toContain(
-      `${revision} of`,
-    );
+    const { out } = await backup("restore", "--from", store, "--dry-run", ...flags.split(" "));
+    expect(out).toContain(`${revision} of`);
   }
 });
 
-test.each([false, true])(
-  "a later, unrelated cluster is restored or exported only if it is selected (it has held a key: %p)",
-  async (hasKey) => {
-    const { first, later, store } = await withLaterMember({ clusterToken: "later" }, hasKey);
-    const exported = await runTool(["export", "--all", "--from", store, join(directory, `all-${hasKey}`)], {
-      program: "keelson",
-    });
-    const refusal = { code: 1, error: expect.stringContaining("does not continue the data") };
-    const choice = { code: 0, out: expect.stringContaining(`(cluster ${first}`) };
-    expect(exported).toMatchObject(hasKey ? refusal : choice);
-    const restore = ["restore", "--from", store, "--dry-run"];
-    expect((await backup(...restore, "--cluster", later)).out).toContain(`(cluster ${later},`);
-    expect(await backup(...restore)).toMatchObject(hasKey ? refusal : choice);
-  },
-);
+test("a restore takes the cluster that has adopted the backup, unless another one is selected", async () => {
+  const { first, later, world } = await withLaterMember({ clusterToken: "later" });
+  const from = ["--from", writeStore(world, mkdtempSync(join(directory, "later-")))];
+  expect((await backup("restore", "--dry-run", ...from)).out).toContain(`(cluster ${later},`);
+  expect((await backup("restore", "--dry-run", ...from, "--cluster", first)).out).toContain(`(cluster ${first},`);
+  expect((await backup("list", ...from)).out).toMatch(new RegExp(`cluster ${later}\n.*\n.*owns the backup`));
+});
+
+test("restore accepts a directory with an audit log, and adopt only a member's directory", async () => {
+  const { world } = await withLaterMember({});
+  const place = mkdtempSync(join(directory, "audited-"));
+  const restore = ["restore", "--from", writeStore(world, mkdtempSync(join(directory, "later-"))), "--data-dir", place];
+  writeFileSync(join(place, "audit.log"), "kept");
+  expect((await backup("adopt", "--data-dir", place)).error).toContain("is not the data directory of a member");
+  writeFileSync(join(place, "autopilot.json"), "{}");
+  expect((await backup(...restore)).error).toContain("not empty");
+  rmSync(join(place, "autopilot.json"));
+  expect(await backup(...restore)).toMatchObject({ code: 0 });
+  expect((await backup(...restore)).error).toContain("not empty");
+  expect((await backup("adopt", "--data-dir", place, "--work-dir", join(place, "none"))).code).toBe(1);
+  expect(await backup("adopt", "--data-dir", place)).toMatchObject({ code: 0 });
+  expect([readdirSync(place).sort(), readdirSync(join(place, "backup"))])
+    .toEqual([["audit.log", "backup", "member"], ["adopt"]]);
+});
 
 test("run warns of each variable that it ignores, unless its flag is given", async () => {
   const environment = { ETCD_BACKUP_RETENTION: "90d", KEELSON_BACKUP_INTERVAL: "1s" };

@@ -12,19 +12,22 @@ import { runTool } from "../tool.ts";
 import { builtExecutable } from "../../runner/mod.ts";
 
 const KEELSON = builtExecutable();
-const REFUSAL = expect.stringContaining("the newest timeline has never held a key");
+const REFUSAL = expect.stringContaining("does not record which is current");
 
 let directory: string;
 let url: string;
 
+/** The backup is one that release 0.11.0 has left: a wiped member has written to it, and no head says which is right. */
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "keelson-guards-"));
   const world = await BackupWorld.start(1);
   await world.pass(10, 1);
   await world.archive(true);
   await recreate(world);
+  await world.adopt();
   await world.pass(10);
   await world.archive(true);
+  world.removeHeads();
   await world.server.stop();
   url = writeStore(world, directory);
   for (const [name, data] of world.server.disk.contents()) {
@@ -35,14 +38,21 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test.each(["--restore-from", "--restore-if-empty --backup-to"])("%s refuses a wiped member's state", async (flags) => {
+test.each(["--restore-from", "--restore-if-empty --backup-to"])("%s waits for a choice", async (flags) => {
   const [peer, client] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const { status, stderr } = spawnSync(KEELSON, [
-    ...[...flags.split(" "), url, "--data-dir", mkdtempSync(join(directory, "member-"))],
+  const place = mkdtempSync(join(directory, "member-"));
+  const log = join(place, "log");
+  const member = Bun.spawn([
+    ...[KEELSON, ...flags.split(" "), url, "--data-dir", join(place, "data")],
     ...["--cluster-peers", peer, "--cluster-address", peer, "--cluster-size", "1"],
     ...["--listen-client-urls", `http://${client}`],
-  ], { encoding: "utf8", timeout: 110_000 });
-  expect({ status, stderr }).toEqual({ status: 1, stderr: REFUSAL });
+  ], { stderr: Bun.file(log) });
+  try {
+    await until(() => readFileSync(log, "utf8").includes("does not show which to continue"), "the member waits");
+  } finally {
+    member.kill();
+    await member.exited;
+  }
 }, 120_000);
 
 test("recover --archive refuses a wiped member's state", async () => {
@@ -88,16 +98,18 @@ test("a member with etcd's flags founds no cluster over a backup with data, but 
   await run("now serving", () => {});
 }, 120_000);
 
-test("an unrelated timeline with keys replaces no older one, and `verify` demands a recent backup", async () => {
+test("without a head, an unrelated timeline replaces no older one, and `verify` demands a recent backup", async () => {
   const world = await BackupWorld.start(2);
   await world.pass(10, 1);
   await recreate(world);
+  await world.adopt();
   await world.pass(10, 1);
   await world.archive(true);
+  world.removeHeads();
   await world.server.stop();
   const from = writeStore(world, mkdtempSync(join(directory, "unrelated-")));
   const backup = (...args: string[]) => runTool(["backup", ...args, "--from", from], { program: "keelson" });
-  const refusal = expect.stringMatching(/does not continue the data.*--timeline 1-.*--timeline 2-/s);
+  const refusal = expect.stringMatching(/several histories.*--timeline 1-.*--timeline 2-/s);
   const cluster = (await world.recordings())[0].timeline.name.cluster;
   for (const flags of [[], ["--cluster", cluster], ["--to-last-readable"]]) {
     expect(await backup("restore", "--dry-run", ...flags)).toMatchObject({ code: 1, error: refusal });

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { rememberBackup } from "../../../src/cli/backup/lineage.ts";
+import { rememberBackup } from "../../../src/cli/backup/records.ts";
 import { restoreBackup, writeStore } from "../../backup/disasters.ts";
 import { BackupWorld } from "../../backup/support.ts";
 import { freePorts } from "../../harness/free_ports.ts";
@@ -149,6 +149,7 @@ test("without a restored cluster's timeline, the older state needs the flag, and
   await other.archive(true);
   const old = other.names("/");
   await restoreBackup(other, other.moments.at(-1)!, "--name", "new", "--initial-cluster", "new=http://localhost:2380");
+  await other.adopt();
   await other.pass(8, 1);
   await other.archive(true);
   await other.server.stop();
@@ -186,6 +187,7 @@ test("a restore skips the revisions of missing entries, and its own backup then 
   const { out } = await keelson("backup", "restore", ...args, "--to-last-readable");
   expect(Number(/continues at revision (\d+)/.exec(out)![1])).toBeGreaterThan(other.moments.at(-1)!.revision);
   await restoreBackup(other, moment, "--to-last-readable", "--name=new", "--initial-cluster=new=http://localhost:2380");
+  await other.adopt();
   await other.pass(5);
   await other.archive(true);
   await other.server.stop();

@@ -26,10 +26,14 @@ test("status has one line on the backup in every state", () => {
   const backup = { restorable_ms: 1.8e12, lag_ms: 2500, verified_ms: 0 };
   const stored = Object.fromEntries(Object.entries(backup).map(([name, ms]) => [name, BigInt(ms)]));
   expect(screen(THREE, { backup: stored })).toMatch(
-    /^Backup: restorable up to 2027-\S+.*, 2s behind, never verified$/m,
+    /^Backup: restorable up to 2027-\S+.*, 2s behind, no verification recorded$/m,
   );
   expect(screen(THREE, { backup: "none" })).toContain("Backup: none;");
   expect(screen(THREE)).toContain("Backup: unknown");
+  const unread = { ...stored, restorable_ms: 0n };
+  expect(screen(THREE, { backup: unread })).toContain("Backup: unknown");
+  expect(screen(THREE, { backup: { ...unread, is_empty: true } })).toContain("Backup: nothing to restore yet");
+  expect(screen(THREE, { backup: { ...unread, is_foreign: true } })).toContain("Backup: not stored, since another");
 });
 
 test.each([

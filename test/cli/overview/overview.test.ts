@@ -257,7 +257,11 @@ test("a backup that is late, or has nothing to restore, is a finding", () => {
   const judged = (lag: number, restorable: number) =>
     told(cluster({ ...member("a", {}), measured: measured(lag, restorable) }, ...standby));
   expect(judged(1, 1.7e9)).toEqual([]);
-  expect(judged(0, 0)).toEqual(["warning backup: has nothing to restore yet"]);
+  expect(judged(0, 0)).toEqual(["warning backup: has an unknown state, since no archiver has reported on it yet"]);
+  const unrestorable = (more: object) =>
+    told(cluster({ ...member("a", {}), measured: { backup: { lagMs: 0, isRestorable: false, ...more } } }, ...standby));
+  expect(unrestorable({ isEmpty: true })).toEqual(["warning backup: has nothing to restore yet"]);
+  expect(unrestorable({ isFailing: true })).toEqual([expect.stringMatching(/unknown state.*has failed on a$/)]);
   expect(judged(3600, 1.7e9)).toEqual(["problem backup: is 1h0m0s behind in archiving writes"]);
   expect(backupOf("")).toEqual({});
 });

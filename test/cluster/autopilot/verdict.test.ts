@@ -1,7 +1,6 @@
 import { expect, test } from "bun:test";
 import {
   type ArchivedTimeline,
-  chooseTimeline,
   type ClusterReport,
   type DataReport,
   decideMember,
@@ -9,6 +8,7 @@ import {
   judgeData,
   learnIncarnation,
   type Report,
+  timelineToRestore,
   type View,
   witnessesOf,
 } from "../../../src/cluster/autopilot/mod.ts";
@@ -198,152 +198,48 @@ test.each<[string, Report[], string]>([
   expect(verdictOf(reports)).toBe(expected);
 });
 
-/** `at`: the names whose addresses it records; release 0.2.0 records none. */
-function timeline(
-  { history }: { history: Incarnation },
-  { log, revision }: typeof BASE,
-  at: string | undefined,
-  beganMs: number,
-  endMs: number,
-): ArchivedTimeline {
-  const memberIds = Object.keys(history.marks);
-  const members = memberIds.map((id) => ({ id }));
-  const peerUrls = at === undefined ? undefined : listed(at).flatMap(({ peerUrls }) => peerUrls);
-  return { id: `${history.clusterId}@${endMs}`, history, members, memberIds, log, revision, peerUrls, beganMs, endMs };
+function timeline({ history }: { history: Incarnation }, role: ArchivedTimeline["role"], { log, revision } = BASE) {
+  return { history, role, members: Object.keys(history.marks).map((id) => ({ id })), log, revision };
 }
 
-const snapshotOf = (id: string) => ancestorsAfter(SNAPSHOT, { ...FORK, memberIds: [id] });
-/** All that the restored member `id` knows. */
-const byEtcdutl = (id: string) => ancestorsAfter(SNAPSHOT, { ...FORK, memberIds: [id], index: 0 });
-
-const SOURCE = timeline({ history: OLD }, BASE, "abc", 1, 900);
-const RESTORE = timeline(RESTORED, BASE, "a", 1000, 2000);
-const RESTORE_0_2 = { ...RESTORE, peerUrls: undefined };
+const source = (role: ArchivedTimeline["role"], data = BASE) => timeline({ history: OLD }, role, data);
+const STRANGER = { history: { clusterId: "ff", marks: { z: "1" }, ancestors: [] } };
 
 test.each<[string, Report, ArchivedTimeline[], string]>([
-  ["nothing new", idle("a", ALONE), [SOURCE], "continues"],
-  ["writes that the only voter lacks", idle("a", ALONE), [{ ...SOURCE, ...AHEAD }], "held"],
-  ["writes that one of three lacks", idle("a"), [{ ...SOURCE, ...AHEAD }], "continues"],
-  ["a fork", idle("a", AHEAD), [{ ...SOURCE, ...FORKED }], "held"],
-  ["a fork that was abandoned", idle("a", FORKED), [{ ...SOURCE, ...AHEAD }, { ...SOURCE, ...FORKED }], "continues"],
+  ["nothing new", idle("a", ALONE), [source("owner")], "continues"],
+  ["writes that the only voter lacks", idle("a", ALONE), [source("owner", AHEAD)], "held"],
+  ["writes that one of three lacks", idle("a"), [source("owner", AHEAD)], "continues"],
+  ["a fork", idle("a", AHEAD), [source("owner", FORKED)], "held"],
+  ["a fork that it has replaced", idle("a", FORKED), [source("replaced", AHEAD), source("owner", FORKED)], "continues"],
+  ["a fork that has replaced it", idle("a", AHEAD), [source("replaced", AHEAD), source("owner", FORKED)], "held"],
+  ["a fork, and no head", idle("a", AHEAD), [source("rival", AHEAD), source("rival", FORKED)], "continues"],
+  ["a restore that has replaced it", idle("b"), [source("replaced"), timeline(RESTORED, "owner")], "held"],
+  ["only that restore", idle("b"), [timeline(RESTORED, "owner")], "held"],
+  ["a restore, while it serves", serving("b"), [source("replaced"), timeline(RESTORED, "owner")], "continues"],
+  ["a recovery, while it serves", serving("b"), [source("replaced"), timeline(RECOVERED, "owner")], "continues"],
+  ["a copy that does not own it", idle("b"), [source("owner"), timeline(RESTORED, "rival")], "continues"],
+  ["a copy that has not replaced it", idle("b"), [source("other"), timeline(RESTORED, "owner")], "continues"],
   [
-    "a clone at other addresses",
-    idle("a", AHEAD),
-    [SOURCE, timeline({ history: OLD }, FORKED, "s", 5, 999)],
+    "an unrelated cluster that has adopted it",
+    idle("b"),
+    [source("replaced"), timeline(STRANGER, "owner")],
     "continues",
   ],
-  ["only that restore", idle("b"), [RESTORE], "held"],
-  ["a restore, while it serves", serving("b"), [SOURCE, RESTORE], "continues"],
-  ["a recovery, while it serves", serving("b"), [SOURCE, timeline(RECOVERED, BASE, "a", 1000, 2000)], "held"],
-  ["a later restore of release 0.2.0", idle("b"), [SOURCE, RESTORE_0_2], "held"],
-  ["a copy of release 0.2.0 that ran beside it", idle("b"), [{ ...SOURCE, endMs: 1500 }, RESTORE_0_2], "continues"],
-  ["only a restore by etcdutl", idle("b"), [
-    timeline({ history: { ...RESTORE.history, ancestors: byEtcdutl("c3") } }, BASE, "a", 1, 9),
-  ], "continues"],
-  ["the source of this restore", idle("a", RESTORED), [SOURCE], "continues"],
+  ["the source of this restore", idle("a", RESTORED), [source("owner")], "continues"],
   [
     "an earlier restore",
     idle("b", RESTORED_ON_B, FRESH),
-    [SOURCE, timeline(RESTORED, BASE, "ab", 5, 999)],
+    [source("replaced"), timeline(RESTORED, "owner")],
     "continues",
   ],
 ])("a member's verdict if the backup holds %s", (_, own, archived, expected) => {
   expect(verdictOf([own], { archived })).toBe(expected);
 });
 
-/** A cluster of one member, whose ID is the cluster's. */
-function ran(id: string, at: string, beganMs: number, endMs: number, ancestors: Incarnation["ancestors"] = []) {
-  return timeline({ history: { clusterId: id, marks: { [id]: `${beganMs}` }, ancestors } }, BASE, at, beganMs, endMs);
-}
-
-/** `backupEndMs`: where the restore saw the backup end. */
-function backupOf({ history, memberIds }: ArchivedTimeline, backupEndMs?: number) {
-  return ancestorsAfter({ history, ranges: [], backupEndMs }, { ...FORK, memberIds });
-}
-
-const A = ran("A", "x", 10, 20);
-const B = ran("B", "x", 30, 40, backupOf(A));
-const B_AT_Y = ran("B", "y", 30, 40, backupOf(A));
-const B_BY_SNAPSHOT = ran("B", "x", 30, 40, snapshotOf("A"));
-const B_BY_ETCDUTL = ran("B", "x", 30, 40, byEtcdutl("B"));
-const A_OF_ETCD = { ...A, history: { ...A.history, marks: {} } };
-const A_OF_0_3 = { ...A_OF_ETCD, members: [], memberIds: [] };
-const until = (one: ArchivedTimeline, endMs: number) => ({ ...one, endMs });
-const unreadable = (id: string) =>
-  timeline({ history: { clusterId: id, marks: {}, ancestors: [] } }, BASE, undefined, 0, 0);
-const keyless = (one: ArchivedTimeline) => ({ ...one, isKeyless: true });
-const CHAIN = [A];
-for (const id of "BCDEFGHIJK") {
-  const last = CHAIN.at(-1)!;
-  CHAIN.push(ran(id, id === "K" ? "y" : id, last.endMs + 1, last.endMs + 9, backupOf(last)));
-}
-
-// The last two columns: whose disks are held, and what empty members restore at x, at y, and at new addresses. "AB?" is a wait.
-test.each<[string, ArchivedTimeline[], string, string]>([
-  ["one cluster", [A], "", "A A A"],
-  ["a cluster that has moved", [A, { ...A, peerUrls: ["http://y"], beganMs: 30, endMs: 40 }], "", "A? A A"],
-  ["two archivers that began a timeline at once", [until(A, 12), { ...A, beganMs: 11 }], "", "A A A"],
-  ["a restore", [A, B], "A", "B B B"],
-  ["a second attempt at that restore", [A, B, ran("C", "x", 50, 60, backupOf(A))], "A", "C C C"],
-  ["such an attempt elsewhere", [A, B, ran("C", "y", 50, 60, backupOf(A))], "A", "CAB? C C"],
-  ["a return to the first attempt", [A, until(B, 70), ran("C", "x", 50, 60, backupOf(A))], "A", "BC? BC? BC?"],
-  ["a restore that was given up for the old disk", [until(A, 50), B], "", "AB? AB? AB?"],
-  ["ten restores at changing addresses", CHAIN, "ABCDEFGHIJ", "KA? K K"],
-
-  ["a failover, or a copy that began while production was down", [A, B_AT_Y], "A", "BA? B B"],
-  ["a failover and a snapshot restore", [A, B_AT_Y, ran("C", "y", 50, 60, snapshotOf("B"))], "AB", "BC? BC? BC?"],
-  ["a failback", [A, B_AT_Y, ran("C", "x", 50, 60, backupOf(B_AT_Y))], "AB", "C CB? C"],
-  ["a failover with an overlap", [until(A, 31), B_AT_Y], "", "AB? AB? AB?"],
-  ["a copy that production has outlived", [until(A, 50), B_AT_Y], "", "AB? AB? AB?"],
-  ["a live copy at the same addresses", [until(A, 35), B], "", "AB? AB? AB?"],
-  ["a later timeline of that copy", [until(A, 35), B, { ...B, beganMs: 50, endMs: 60 }], "", "AB? AB? AB?"],
-  ["an operator's choice of production", [until(A, 35), B, ran("C", "x", 50, 60, backupOf(A))], "A", "C C C"],
-
-  ["a restore whose clock is behind", [A, ran("B", "x", 1, 5, backupOf(A, 20))], "A", "B B B"],
-  ["a copy whose clock is behind", [A, ran("B", "x", 1, 5, backupOf(A, 19))], "", "AB? AB? AB?"],
-  ["a snapshot restore whose clock is behind", [A, ran("B", "x", 1, 5, snapshotOf("A"))], "", "AB? AB? AB?"],
-
-  // A snapshot may be another cluster's. That suffices to hold a disk, but not to replace its backup.
-  ["a snapshot restore", [A, B_BY_SNAPSHOT], "A", "AB? AB? AB?"],
-  ["two with one command line", [A, B_BY_SNAPSHOT, ran("B", "x", 50, 60, snapshotOf("B"))], "AB", "AB? AB? AB?"],
-  ["a restore by etcdutl", [A, B_BY_ETCDUTL], "A", "AB? AB? AB?"],
-  ["one at other addresses", [A, ran("B", "y", 30, 40, byEtcdutl("B"))], "A", "AB? AB? AB?"],
-  ["one beside its source", [until(A, 35), B_BY_ETCDUTL], "", "AB? AB? AB?"],
-  ["two by etcdutl with one command line", [B_BY_ETCDUTL, ran("B", "x", 50, 60, byEtcdutl("B"))], "B", "B B B"],
-  ["the expiry of what etcdutl restored", [A, ran("C", "x", 50, 60, backupOf(B_BY_ETCDUTL))], "A", "AC? AC? AC?"],
-  ["a snapshot restore of a cluster that etcd founded", [A_OF_ETCD, B_BY_SNAPSHOT], "A", "AB? AB? AB?"],
-  ["the same, where release 0.3.0 recorded no member IDs", [A_OF_0_3, B_BY_SNAPSHOT], "A", "AB? AB? AB?"],
-  ["the same, side by side", [until(A_OF_0_3, 35), B_BY_SNAPSHOT], "", "AB? AB? AB?"],
-  ["a restore of release 0.2.0", [A, B].map((one) => ({ ...one, peerUrls: undefined })), "A", "B B B"],
-
-  ["an unrelated cluster", [A, ran("B", "x", 30, 40)], "", "AB? AB? AB?"],
-  ["one at other addresses", [A, ran("B", "y", 30, 40)], "", "AB? AB? AB?"],
-  ["a restore of another cluster's snapshot", [A, ran("B", "x", 30, 40, snapshotOf("Z"))], "", "AB? AB? AB?"],
-  ["an import after an empty start", [keyless(A), ran("B", "x", 30, 40, snapshotOf("Z"))], "", "B B B"],
-  ["the same at other addresses", [keyless(A), ran("B", "y", 30, 40, snapshotOf("Z"))], "", "B B B"],
-  ["an empty cluster that began later", [A, keyless(ran("B", "x", 30, 40))], "", "A A A"],
-  ["a later empty cluster at other addresses", [A, keyless(ran("B", "y", 30, 40))], "", "A AB? A"],
-  ["an empty cluster that ran at the same time", [until(A, 35), keyless(ran("B", "y", 30, 40))], "", "AB? AB? AB?"],
-  ["two empty clusters", [keyless(A), keyless(ran("B", "x", 30, 40))], "", "B B B"],
-  ["an empty cluster beside two others", [A, ran("B", "x", 30, 40), keyless(ran("C", "x", 1, 5))], "", "AB? AB? AB?"],
-  ["an empty cluster beside a damaged one", [keyless(A), unreadable("B")], "", "B B B"],
-  ["damage to the newest cluster's timeline", [A, unreadable("B")], "", "AB? AB? AB?"],
-  ["damage to that of its source", [unreadable("A"), B], "A", "B B B"],
-  ["damage to the newest timeline of a cluster", [A, unreadable("A")], "", "A A A"],
-])("holds and automatic restores after %s", (_, archived, held, restored) => {
-  const idOf = ({ history }: ArchivedTimeline) => history.clusterId;
-  const heldTimelines = archived.filter(({ history }) => {
-    const memberId = history.clusterId;
-    const members = [{ ...listed("x")[0], id: memberId }];
-    return verdictOf([idle("x", { history, memberId, members })], { archived }) === "held";
-  });
-  expect(heldTimelines.map(idOf).join("")).toBe(held);
-  const choices = Array.from("xyz", (name) => chooseTimeline(archived, [`http://${name}`]));
-  expect(choices.map((one) => Array.isArray(one) ? `${one.join("")}?` : idOf(one)).join(" ")).toBe(restored);
-  for (const choice of choices.filter((one): one is ArchivedTimeline => !Array.isArray(one))) {
-    expect(choice).toBe(archived.findLast((one) => idOf(one) === idOf(choice))!);
-    expect(heldTimelines).not.toContain(choice);
-  }
+test("empty members restore the owner, unless another timeline may be newer", () => {
+  const owner = timeline(RESTORED, "owner");
+  const choices = (["replaced", "other", "rival"] as const).map((role) => timelineToRestore([source(role), owner]));
+  expect(choices).toEqual([owner, owner, undefined]);
 });
 
 test("a hold names the disk, both revisions and the commands, and the members that serve repeat it", () => {
@@ -463,7 +359,7 @@ test.each<[string, Report, Partial<View>, string]>([
   ["serves already", serving("a", UNUSED), {}, "continues"],
   ["has run with the autopilot", idle("a", UNUSED), { isAdopting: false }, "continues"],
   ["has a --wal-dir", idle("a", UNUSED), { isWalDirDedicated: true }, "continues"],
-  ["has a backup", idle("a", UNUSED), { archived: [{ ...A, history: OLD, log: BASE.log }] }, "continues"],
+  ["has a backup", idle("a", UNUSED), { archived: [source("owner")] }, "continues"],
 ])("a lone member that %s", (_, own, more, expected) => {
   expect(verdictOf([own], { isAdopting: true, ...more })).toBe(expected);
 });

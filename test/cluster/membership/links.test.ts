@@ -123,7 +123,7 @@ test.each([
 
 test("unrelated timelines in the backup fail the summary, although the cluster serves", () => {
   const members = membersOf("a", "");
-  const conditions = [conditionOf("BACKUP_UNRELATED", { folders: ["aa-000001-abcdef"] })];
+  const conditions = [conditionOf("BACKUP_NOT_OWNED", { owner: "cluster aa" })];
   expect(summaryOf({ members }).failsRestore).toBe(false);
   expect(summaryOf({ members: [{ ...members[0], conditions }] })).toMatchObject({
     isServing: true,

@@ -1,5 +1,5 @@
 /** What the simulated lives of test/backup cannot show: real signals, connections and processes. */
-import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import type { Execution } from "../../processes/execute.ts";
@@ -48,10 +48,9 @@ async function outliveMember(context: Context): Promise<void> {
   const plain = ["--bump-revision=0", "--initial-cluster-token=etcd-cluster"];
   await context.attempt(["snapshot", "restore", snapshot, "--data-dir", server.dataDirectory, ...identity, ...plain]);
   await server.start();
+  // A snapshot does not prove its origin, so the operator has to say that this cluster continues the backup.
+  await context.keelson(["backup", "adopt", "--data-dir", server.dataDirectory]);
   await listed("restored, re-created or rolled back");
-  // A snapshot does not prove its origin, so the operator has to give up the old timeline.
-  const store = join(context.directory, "store");
-  rmSync(join(store, readdirSync(store).find((name) => name.includes("-000001-"))!), { recursive: true });
   await expectStored(context, url, await put(server.url));
 
   await gateway(server.url, "cluster/member/add", { peerURLs: ["http://127.0.0.1:1"], isLearner: true });

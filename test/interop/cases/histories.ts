@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
@@ -189,18 +189,13 @@ export const historiesTakenOver: Case = {
     await serves("old");
     await cluster.keelson("snapshot", "save", file, "--endpoints", m0.endpoint);
     await wipe();
-    const oldFolders = readdirSync(backup).filter((name) => name.includes("-000001-"));
     const target = ["--name", "m0", "--data-dir", m0.dataDirectory, "--initial-cluster-token", "second"];
     await cluster.keelson("snapshot", "restore", file, ...identity, ...target);
+    // A snapshot does not prove its origin, so the operator has to say that this cluster continues the backup.
+    await cluster.keelson("backup", "adopt", "--data-dir", m0.dataDirectory);
     await serves("old");
     await put(m0, "new");
     await wipe();
-    const { timelines } = JSON.parse(
-      await cluster.keelson("backup", "list", "--for-parent", "--from", `file://${backup}`),
-    );
-    assert.deepEqual(timelines.map(({ memberIds }: { memberIds: string[] }) => memberIds.length), [1, 1]);
-    // A snapshot does not prove its origin, so the operator has to give up the old timeline.
-    for (const name of oldFolders) rmSync(join(backup, name), { recursive: true });
     await serves("new");
   },
 };

@@ -1,17 +1,20 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { Cluster } from "../cluster/cluster.ts";
 import { hasKey, put, SELF_MANAGED, waitsFor } from "../cluster/self_managed.ts";
 import type { Case } from "../context.ts";
 
 export const restoreAmbiguous: Case = {
   name: "restore_ambiguous",
-  about: "a founder that has agreed to restore waits if another cluster has written to the backup since",
+  about: "a founder that has agreed to restore waits if the backup no longer shows which cluster is current",
   nightly: "slow, and guards no data",
   async run(context) {
     const from = `file://${context.directory}/backups`;
     const backup = ["--backup-to", from, "--backup-interval", "1s"];
-    mkdirSync(`${context.directory}/backups`);
-    const writers = await Promise.all([0, 1].map(() => Cluster.start(context, [{}], { flags: backup })));
+    const stores = ["backups", "other"].map((name) => `${context.directory}/${name}`);
+    const writers = await Promise.all(stores.map((store) => {
+      mkdirSync(store);
+      return Cluster.start(context, [{}], { flags: backup.with(1, `file://${store}`) });
+    }));
     for (const [i, { members: [member] }] of writers.entries()) await put(member, `cluster ${i}`);
     const [, chosen] = writers;
     const { header } = await chosen.status(chosen.members[0]);
@@ -19,6 +22,9 @@ export const restoreAmbiguous: Case = {
     for (const { members: [member] } of writers) await member.logs("began a new timeline");
     // A member that is stopped stores its last entries.
     for (const cluster of writers) await cluster.stop("SIGTERM");
+    // Release 0.11.0 lets two clusters write to one backup, and stores no head.
+    cpSync(stores[1], stores[0], { recursive: true });
+    rmSync(`${stores[0]}/head`, { recursive: true });
 
     const cluster = new Cluster(context, [{}], { ...SELF_MANAGED, flags: [...backup, "--restore-if-empty"] });
     const [member] = cluster.members;

@@ -26,8 +26,6 @@ export type Lapse =
   | "outage"
   /** Writes that only the backup has do not come back. */
   | "archived writes lost"
-  /** Empty members ask which cluster to restore. */
-  | "choice of backup"
   | "new timeline"
   | "failed restore"
   /** A call times out or finds its member unavailable, before the cluster is whole again. */
@@ -98,12 +96,6 @@ export const EXEMPTIONS: readonly Exemption[] = [
     limit: "The cluster continues from one side, and the operator gives up the other.",
     excuses: ["archived writes lost"],
     applies: ({ episode }) => episode.hadPlannedRestore || (episode.hadConflict && episode.hasGivenUpData),
-  },
-  {
-    section: "disaster-recovery.md#restore-empty-members",
-    limit: "If several clusters have written to the backup, empty members may wait for a choice.",
-    excuses: ["choice of backup"],
-    applies: (site) => site.mayHaveSeveralClusters,
   },
   {
     section: "disaster-recovery.md#restore-empty-members",

@@ -12,6 +12,7 @@ interface StatusReport {
   readonly state: string;
   readonly summary: string;
   readonly clusterId?: string;
+  readonly backup?: { readonly state: string };
   readonly members: readonly { id: string; name: string; isUp: boolean; isLeader: boolean; isLearner: boolean }[];
   readonly findings: readonly { severity: string; about: string; text: string; remedy?: string }[];
 }
@@ -62,9 +63,10 @@ export function textOf({ report, isFailing, advice, errors, tenantErrors }: Insp
   ].filter((line) => line !== "").join("\n    ");
 }
 
-/** Every request succeeds, and the voters are the machines that should be. */
+/** Every request succeeds, the voters are the machines that should be, and no other cluster owns the backup. */
 export function isWhole(site: Site, { report, isFailing, errors, tenantErrors }: Inspection): boolean {
   if (report === undefined || isFailing || errors.size + tenantErrors.size > 0) return false;
+  if (report.backup?.state === "foreign") return false;
   const names = report.members.filter(({ isUp, isLearner }) => isUp && !isLearner).map(({ name }) => name);
   return report.state === "healthy" && report.members.length === site.size &&
     names.join() === site.machines.slice(0, site.size).map(({ name }) => name).join();

@@ -7,9 +7,8 @@ import type { Clients } from "./clients.ts";
 import { checkConflict } from "./conflict_check.ts";
 import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
 import { STAGING_MARK } from "./ledger.ts";
-import { DATA_DIRECTORY } from "./machine.ts";
 import { remediesIn, type Remedy } from "./operator.ts";
-import { RESOLUTION_MS, SNAPSHOT_PATH } from "./procedures.ts";
+import { SNAPSHOT_PATH } from "./procedures.ts";
 import { checkRequests } from "./request_check.ts";
 import type { Site } from "./site.ts";
 import { APP_PREFIX } from "./tenants.ts";
@@ -111,7 +110,7 @@ export class Judge {
       const inspection = await this.#watch(isDoubtful && count < 2 ? PATIENCE_MS : healingMs);
       if (isWhole(site, inspection)) return inspection;
       if (episode.hadConflict && count === 0) await checkConflict(site, this.#clients, inspection.advice);
-      if (await this.#restartMistaken() || await this.#keepHeldByCopy()) continue;
+      if (await this.#restartMistaken()) continue;
       const remedy = await this.#remedyFor(inspection, count);
       if (remedy === undefined) continue;
       site.tell(() => `the operator follows the advice: ${remedy.name}`);
@@ -129,19 +128,6 @@ export class Judge {
     if (mistaken.length === 0) return false;
     site.coverage.count(expectedFailureOf("A member takes another's entry of the list"));
     for (const machine of mistaken) await machine.whileDown(() => machine.stop());
-    return true;
-  }
-
-  /** Follows the remedy of another known limit, which must lose no write. False if that limit does not apply. */
-  async #keepHeldByCopy(): Promise<boolean> {
-    const site = this.#site;
-    const held = site.running.filter((machine) => site.heldByCopy.has(machine));
-    if (held.length === 0) return false;
-    site.coverage.count(expectedFailureOf("A copy writes to the original's backup"));
-    site.staging!.disable();
-    for (const machine of held) await machine.run(["resolve", "--data-dir", DATA_DIRECTORY, "--keep"]);
-    await site.sleep(RESOLUTION_MS);
-    site.heldByCopy.clear();
     return true;
   }
 
@@ -185,9 +171,9 @@ export class Judge {
     const mayNeedOperator = site.excuses("operator");
     const isShort = setup.bulk !== undefined || tenantErrors.size > 0;
     if (count === REMEDY_COUNT_MAX) return fail("advice", "the cluster is not whole after the operator's attempts");
-    if (advice.includes("all members are empty, but") && !site.excuses("choice of backup")) {
-      if (setup.restoresIfEmpty) return fail("harm", "empty members do not restore the only cluster in their backup");
-      if (advice.includes("To choose")) return fail("advice", "the operator is to choose, but there is one cluster");
+    if (advice.includes("all members are empty, but")) {
+      if (setup.restoresIfEmpty) return fail("harm", "empty members do not restore the owner of their backup");
+      if (advice.includes("To choose")) return fail("advice", "the operator is to choose, but the backup has an owner");
     }
     if (isDown && !isFailing) return fail("silent", "no member takes a write");
     if (isRefusing) {

@@ -9,6 +9,7 @@ import { BULK_PREFIX, type Clients, prefixRange } from "./clients.ts";
 import { isHeld } from "./conflict_check.ts";
 import { scale } from "./events/membership.ts";
 import type { Inspection } from "./inspection.ts";
+import { DATA_DIRECTORY } from "./machine.ts";
 import { bestSurvivor, discardHeld, keepHeld, moveAway, recover, restore, whileStopped } from "./procedures.ts";
 import type { Site } from "./site.ts";
 
@@ -28,6 +29,7 @@ export interface Remedy {
 
 const STRANGERS = /ignoring (.*) at --cluster-peers: it belongs to another cluster/;
 const COPY = /the data directory of (\S+) is a copy of another member's: empty it/;
+const NOT_OWNED = /([\w.-]+): stores no backup, because.*keelson backup adopt/;
 const MISNAMED = /is listed as \S+: restart ([\w.-]+)/;
 
 const REMEDIES: readonly Remedy[] = [
@@ -49,6 +51,7 @@ const REMEDIES: readonly Remedy[] = [
     follow: raiseMemoryLimits,
   },
   { name: "delete and compact", words: /\bcompact/, concerns: "capacity", follow: deleteAndCompact },
+  { name: "adopt the backup", words: NOT_OWNED, concerns: "data", follow: adoptBackup },
   { name: "recover", words: /\brecover\b|\brestore\b/, concerns: "data", follow: replaceCluster },
   // The member's log says why it does not start.
   { name: "read the log", words: /check its log|no member is listening/, concerns: "capacity", follow: giveSpace },
@@ -71,6 +74,12 @@ function emptyNamed(words: RegExp): Remedy["follow"] {
 function restartMisnamed({ site, inspection }: Situation): Promise<void> {
   const named = site.running.filter(({ name }) => name === MISNAMED.exec(inspection.advice)![1]);
   return whileStopped(named, () => Promise.resolve());
+}
+
+async function adoptBackup({ site, inspection }: Situation): Promise<void> {
+  const machine = site.running.find(({ name }) => name === NOT_OWNED.exec(inspection.advice)![1])!;
+  const { code, stderr } = await machine.run(["backup", "adopt", "--data-dir", DATA_DIRECTORY]);
+  if (code !== 0) site.fail("advice", `backup adopt fails on ${machine.name}: ${stderr}`);
 }
 
 function enlargeVolumes({ site }: Situation): void {
@@ -151,5 +160,7 @@ async function restoreOrGiveUp(situation: Situation): Promise<void> {
   giveSpace(situation);
   if (await restore(site, site.running[0], "backup")) return;
   site.tell(() => "the operator gives up the backup");
+  // A copy with the same URL would become the owner of the empty backup.
+  site.staging?.disable();
   site.cloud.objects.clear();
 }

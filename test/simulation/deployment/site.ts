@@ -22,7 +22,6 @@ const MACHINE_COUNT = 5;
 const CALL_TIMEOUT_MS = 3000;
 /** No command of a run needs longer. */
 const COMMAND_MS_MAX = 120_000;
-const HELD_BY_BACKUP = /the backup at \S+ shows that cluster \w+ has replaced it/;
 /** The errors with which a member may end by itself, if that is excused. */
 const EXITS: readonly [RegExp, Lapse][] = [
   [/no space left|ENOSPC/i, "exit for disk space"],
@@ -43,8 +42,6 @@ export class Site {
   readonly laptop: Computer;
   readonly lab: Process;
   staging: Machine | undefined;
-  /** The members that are held because the staging copy writes to their backup, which is a known limit. */
-  readonly heldByCopy = new Set<Machine>();
   episode: Episode;
   /** The configured number of voters, and the number of machines that run. */
   size: number;
@@ -205,9 +202,7 @@ export class Site {
     // No event damages data, and a member that repairs itself has still served wrong data.
     if (QUARANTINE_TEXT.test(message)) this.fail("diverged", text());
     if (machine !== undefined && / is held\b/.test(`${fields?.reason}`) && !this.excuses("operator")) {
-      const isByCopy = this.staging?.onlyReadsBackup === false && HELD_BY_BACKUP.test(`${fields?.reason}`);
-      if (isByCopy) this.heldByCopy.add(machine);
-      else this.fail("harm", `a member is held, although no data is in conflict: ${text()}`);
+      this.fail("harm", `a member is held, although no data is in conflict: ${text()}`);
     }
     if (level !== "fatal") return;
     const lapse = EXITS.find(([error]) => error.test(text()))?.[1];

@@ -661,6 +661,8 @@ export const Backup = /* @__PURE__ */ schema("Backup", () => ({
   failure_count: int64(9),
   key_file: string(10),
   directory_id: string(11),
+  is_empty: bool(12),
+  is_foreign: bool(13),
 }));
 export type Backup = Of<typeof Backup>;
 

@@ -12,7 +12,7 @@ function sourceOf({ site, random }: Scene): "snapshot" | "backup" {
   return site.setup.features.has("backup") && random.chance(0.5) ? "backup" : "snapshot";
 }
 
-/** It runs until the run ends: by the manual with `--restore-from`, or with production's settings, which write to its backup. */
+/** It runs until the run ends: by the manual with `--restore-from`, or with production's settings, which name its backup. */
 async function startStaging({ site, random }: Scene): Promise<void> {
   if (site.staging !== undefined) return;
   const staging = new Machine(site, "staging", true);
@@ -99,5 +99,6 @@ export const RESTORES: readonly Event[] = [
     },
   }),
   conflict({ name: "recover while the others are off", needs: ["restores"], isPossible: hasPeers, run: recoverBeside }),
-  { name: "staging copy", needs: ["restores", "backup"], run: startStaging },
+  // It happens alone, since a copy rightly takes the backup if production is down from the restore on.
+  { name: "staging copy", needs: ["restores", "backup"], isDisaster: true, run: startStaging },
 ];

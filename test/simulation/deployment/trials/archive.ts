@@ -3,6 +3,7 @@
 import { parseManifestName } from "../../../../src/backup/names.ts";
 import { KV } from "../../../../src/client/messages/mod.ts";
 import { LEDGER_PREFIX, tokensIn } from "../ledger.ts";
+import { DATA_DIRECTORY } from "../machine.ts";
 import { timelinesOf } from "../procedures.ts";
 import { type Flags, type Hardware, putOf, type Rig } from "./rig.ts";
 
@@ -10,6 +11,7 @@ export const URL = "s3://backups/trial";
 const COPY_URL = "s3://backups/copy";
 /** Until an archiver has begun a timeline, or has noticed that the object store works again, and has caught up. */
 const CATCH_UP_MS = 45_000;
+const ADOPTION_MS = 3000;
 
 export class Archive {
   /** Those that the members have, in the order in which they were acknowledged. */
@@ -73,19 +75,20 @@ export class Archive {
     return tokens.size;
   }
 
-  /** Restores the newest state after a disk was reverted. The command must ask for a timeline, and gets the last one. */
-  async restoreChosen(): Promise<number | string> {
-    const refusal = String(await this.restore([]));
-    const offered = [...refusal.matchAll(/--timeline (\S+)/g)].map(([, id]) => id);
-    this.#rig.check(offered.length === 2, `a restore does not offer both timelines: ${refusal}`);
-    return await this.restore(["--timeline", offered[1]]);
-  }
-
-  /** Deletes the folder of the first timeline, as a refused restore advises. */
-  giveUpFirstTimeline(): void {
-    const { objects } = this.#rig.site.cloud;
-    const [folder] = [...timelinesOf(objects.keys())].sort();
-    for (const url of objects.keys()) if (url.startsWith(`${folder}/`)) objects.delete(url);
+  /** Does what `status` advises after a disk was reverted, and waits until the backup has this member's data. */
+  async adopt(): Promise<void> {
+    const { site, members } = this.#rig;
+    const { code, stderr } = await site.run([
+      "backup",
+      "adopt",
+      "--data-dir",
+      DATA_DIRECTORY,
+    ], members[0].computer);
+    this.#rig.check(code === 0, `backup adopt fails: ${stderr}`);
+    // A restore gives the other history until the new timeline's first base is complete.
+    await this.sync();
+    await site.sleep(ADOPTION_MS);
+    await this.syncTimeline();
   }
 
   /** Copies the backup, and removes, empties or alters one object of the copy. Returns the copy's URL. */
@@ -97,7 +100,7 @@ export class Archive {
       objects.set(url.replace(URL, COPY_URL), objects.get(url)!);
       return url.replace(URL, COPY_URL);
     });
-    const url = random.pick(urls.filter((url) => /\/(base|log|entries|timelines)\//.test(url)));
+    const url = random.pick(urls.filter((url) => /\/(base|log|entries|timelines|head)\//.test(url)));
     const bytes = objects.get(url)!.slice();
     bytes[random.below(bytes.length)] ^= 1;
     const damaged = random.pick([bytes, new Uint8Array(), undefined]);

@@ -113,21 +113,25 @@ export async function revertedMember(rig: Rig): Promise<void> {
   // The same term on both sides leaves only the entries themselves to tell them apart.
   if (random.chance(0.5)) await rig.restart(member).then(() => archive.sync());
   member.computer.mount(volume);
+  const lost = writes.slice();
   writes.length = keptCount;
   site.cloud.storeFailureRate = random.pick([0, 1, 1, 1]);
   rig.relaunch(member);
   await rig.awaitService(member);
   for (let count = random.pick([1, 6, 6, 9]); count > 0; count--) await archive.write();
   site.cloud.storeFailureRate = 0;
-  // Until a new base is complete, the newest state is still the abandoned one.
-  await archive.sync();
-  await site.sleep(POLL_MS);
-  await archive.sync();
+  const isReported = async (): Promise<boolean> => {
+    const { code, stdout } = await site.run(["status", "--endpoints", `${member.computer.address}:2379`]);
+    return code !== 0 && stdout.includes("keelson backup adopt");
+  };
+  rig.check(await site.until(RESTART_MS, 1000, isReported), "`status` does not report the fork");
+  // Until the operator decides, the backup keeps the writes that the member has lost.
+  const own = writes.splice(0, Infinity, ...lost);
+  const found = await archive.restore([]);
+  rig.check(found === lost.length, `of ${lost.length} writes before the revert, a restore gives ${found}`);
+  writes.splice(0, Infinity, ...own);
+  await archive.adopt();
   rig.checkRange("the timelines", archive.timelineCount, 2, 2);
-  const found = await archive.restoreChosen();
-  rig.check(found === writes.length, `of ${writes.length} writes, the new timeline gives ${found}`);
-  archive.giveUpFirstTimeline();
-  await archive.syncTimeline();
   const { code, stdout } = await site.run(["backup", "verify", "--from", URL]);
   rig.check(code === 0, `verify fails: ${stdout}`);
 }
@@ -149,14 +153,13 @@ export async function faultyListings(rig: Rig): Promise<void> {
     archive.writes.length = keptCount;
     rig.relaunchOn(member, volume);
     await rig.awaitService(member);
+    await archive.adopt();
   }
   for (let count = random.within(2, 6); count > 0; count--) await archive.sync();
   await rig.stop(member, "SIGTERM");
-  // The archiver continues its timeline if the lost write is in a chunk that is not listed and has no pointer yet.
-  const hasForked = isReverted && archive.timelineCount > 1;
   for (const fault of faults) {
     site.cloud.listingFault = fault;
-    const found = await (hasForked ? archive.restoreChosen() : archive.restore([]));
+    const found = await archive.restore([]);
     const count = archive.writes.length;
     rig.check(found === count, `of ${count} writes, a restore with ${fault} listings gives ${found}`);
   }

@@ -3,7 +3,6 @@
  * and the backup loses nothing and stays on its timeline, also if the power then goes.
  */
 
-import { expectedFailureOf } from "../../../harness/known_faults.ts";
 import { startCommand } from "../../os/mod.ts";
 import { DATA_DIRECTORY, WAL_PATHS } from "../machine.ts";
 import { Archive, URL } from "./archive.ts";
@@ -14,8 +13,6 @@ import { makeLeader } from "./small_members.ts";
 const STALL_MS = 36_000;
 const PAUSE_MS = 2000;
 const SLOW_STORE_MS = 600;
-/** A restore chooses between two timelines once one of them has continued for this long. */
-const CHOICE_MS = 120_000;
 
 export async function stalledWal(rig: Rig): Promise<void> {
   const { site, random } = rig;
@@ -44,20 +41,7 @@ export async function stalledWal(rig: Rig): Promise<void> {
     site.cloud.storeDelayMs = 0;
     await site.sleep(PAUSE_MS);
   }
-  // The leader may have changed during the first base, so that two archivers have each begun a timeline.
-  if (archive.timelineCount > 1) {
-    // The timelines overlap only once both archivers have stored a later write.
-    await archive.sync();
-    await site.sleep(PAUSE_MS);
-    const restored = await archive.restore([]);
-    if (typeof restored === "string") {
-      rig.check(restored.includes("several timelines were live"), `a restore fails: ${restored}`);
-      site.coverage.count(expectedFailureOf("A restore cannot choose a timeline"));
-    }
-    await site.sleep(CHOICE_MS);
-  }
   await archive.syncTimeline();
-  const { timelineCount } = archive;
   const endMs = site.nowMs + STALL_MS;
   computer.stalledPaths = WAL_PATHS;
   computer.stalledUntilMs = endMs;
@@ -69,5 +53,5 @@ export async function stalledWal(rig: Rig): Promise<void> {
     startSidecar();
   }
   await archive.syncTimeline();
-  rig.checkRange("the timelines", archive.timelineCount, timelineCount, timelineCount);
+  rig.checkRange("the timelines", archive.timelineCount, 1, 1);
 }

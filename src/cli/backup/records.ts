@@ -1,13 +1,6 @@
-/**
- * A restored data directory names the cluster that it came from. If it is backed up to the same URL, its archiver then
- * lets that cluster's timelines expire. Without this, the backups of another cluster ID are never touched.
- *
- * A data directory also names its own backup, which `recover` then uses.
- */
+/** What a data directory records for its archiver, and where it is backed up, which `recover` needs to know. */
 
-import { chown, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import process from "node:process";
 import * as v from "valibot";
 import { equalBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { reading } from "../../base/errors/reading.ts";
@@ -17,6 +10,7 @@ import { systemDisk } from "../../io/system/mod.ts";
 import { FailoverFile, IncarnationFile } from "../../member/mod.ts";
 import { BACKUP_DIRECTORY_NAME } from "../../storage/data_directory.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
+import type { FlagValues } from "../../terminal/command_line/mod.ts";
 
 /**
  * Reads the member's incarnation, which identifies the bootstrap or restore that its data comes from. Returns undefined
@@ -38,28 +32,8 @@ export function rangesOf(dataDirectory: string, member: WalMetadata): Promise<re
   return FailoverFile.open(systemDisk, dataDirectory).then((file) => file.storedRanges(member), () => []);
 }
 
-function pathOf(dataDirectory: string): string {
-  return join(dataDirectory, BACKUP_DIRECTORY_NAME, "restored-from");
-}
-
-/** Records the source cluster in a restored data directory, on a best-effort basis. */
-export async function recordRestoredFrom(dataDirectory: string, cluster: string): Promise<void> {
-  const path = pathOf(dataDirectory);
-  try {
-    const { uid, gid } = await stat(dataDirectory);
-    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    // Give the folder to the owner of the data directory, because the archiver runs as that user and works in it.
-    if (process.getuid?.() === 0) await chown(dirname(path), uid, gid);
-    await writeFile(resolve(path), `${cluster}\n`, { flag: "wx" });
-  } catch {
-    // The data directory works without this file. The source cluster's backups then just do not expire.
-  }
-}
-
-/** Returns the ID of the source cluster, or "" if the directory was not restored from a backup. */
-export async function restoredFrom(dataDirectory: string): Promise<string> {
-  const text = await readFile(pathOf(dataDirectory), "latin1").catch(() => "");
-  return /^([0-9a-f]{1,16})\n$/.exec(text)?.[1] ?? "";
+export function workDirectoryOf(flags: FlagValues): string {
+  return flags.string("work-dir") || join(flags.string("data-dir"), BACKUP_DIRECTORY_NAME);
 }
 
 /** The content of `backup/location.json` (frozen). `keyFile` is an absolute path, or empty. */

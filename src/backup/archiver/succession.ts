@@ -1,0 +1,100 @@
+/**
+ * Decides whether an archiver may write the archive's next head (heads.ts). The first row that matches decides.
+ *
+ *   the archive, and this member's cluster                             result
+ *   has no timeline                                                    takes it
+ *   has no head, but a timeline of this Raft log                       takes it, unless it is a copy of another there
+ *   has a head that names this Raft log                                keeps it
+ *   was recovered from the owner, and has stored nothing yet           takes it
+ *   an operator has run `backup adopt`                                 takes it
+ *   was restored from it, and the owner has stored nothing since       takes it, after the owner's longest silence
+ *
+ * In any other case the archiver writes nothing. So a copy never displaces an original that has run beside it, not even
+ * while that original is down later.
+ */
+
+import {
+  areForked,
+  descentOf,
+  type FailoverLog,
+  type Incarnation,
+  isSameIncarnation,
+} from "../../cluster/membership/mod.ts";
+import type { Head, Owner } from "../heads.ts";
+import { chainOf, lineOf, logIdOf } from "../ownership.ts";
+import { LIVE_MS } from "../recording.ts";
+import { backupEndOf, type TimelineSummary } from "../summary.ts";
+
+/** An archiver that wants to write, and what it knows of its member. */
+export interface Claimant {
+  readonly history: Incarnation;
+  readonly log: FailoverLog;
+  readonly revision: number;
+  /** The folder of the timeline with which the member's WAL was compared, if its cluster ID has one of format 2. */
+  readonly compared: string | undefined;
+  /** The result of that comparison. It is "unknown" after a gap, and if the timeline is damaged. */
+  readonly match: "same" | "different" | "unknown";
+  readonly isAdopting: boolean;
+}
+
+export type Succession =
+  | { readonly kind: "refused" }
+  | Pick<Owner, "replaced" | "kept"> & {
+    /** "after_silence" holds only if it still does once the owner must have stored something, if it ran. */
+    readonly kind: "granted" | "after_silence";
+    /** The ID of the Raft log that the claimant continues; undefined if it has a new one. */
+    readonly logId: string | undefined;
+  };
+
+export function decideSuccession(head: Head, all: readonly TimelineSummary[], claimant: Claimant): Succession {
+  const { history, isAdopting } = claimant;
+  const line = ownLineOf(all, claimant);
+  const logId = line.length > 0 ? logIdOf(line.at(-1)!) : undefined;
+  const owner = all.find(({ role }) => role === "owner");
+  const earlier = foldersOf([...chainOf(all), ...owner === undefined ? [] : lineOf(owner, all)]);
+  const kept = (head.owner?.kept ?? []).filter((folder) => earlier.includes(folder));
+  if (all.length === 0) return { kind: "granted", logId, replaced: [], kept: [] };
+
+  if (head.owner === undefined && line.length > 0) {
+    const sources = all.filter((one) => descentOf(line[0], one) !== undefined);
+    const beganMs = line[0].origin?.ms ?? Infinity;
+    if (sources.every(({ endMs }) => endMs <= beganMs + LIVE_MS)) {
+      const ended = foldersOf(sources.filter(({ endMs }) => endMs <= beganMs));
+      return { kind: "granted", logId, replaced: [...ended, ...foldersOf(line)], kept: ended };
+    }
+  }
+
+  const replaced = [...new Set([...earlier, ...foldersOf(line)])];
+  if (head.owner !== undefined && isSameIncarnation(head.owner.history, history) && claimant.match !== "different") {
+    // The head's timeline is missing if it was lost, or if its archiver exited before it had stored the manifest.
+    const named = all.find(({ name }) => name.folder === head.owner!.timeline);
+    if (named === undefined || line.includes(named)) return { kind: "granted", logId, replaced, kept };
+  }
+
+  const [source] = history.ancestors;
+  const hasReadOwner = owner !== undefined && source?.backupEnd?.timeline === owner.name.folder;
+  const takeover = { logId, replaced, kept: hasReadOwner ? kept : earlier };
+  const hasStored = all.some(({ name }) => name.cluster === history.clusterId);
+  const isRecovered = source?.isRecovery && !hasStored &&
+    (hasReadOwner || (owner !== undefined && isSameIncarnation(source, owner.history)));
+  if (isRecovered || isAdopting) return { kind: "granted", ...takeover };
+
+  const end = backupEndOf(all);
+  const isUnchanged = hasReadOwner && end?.index === source.backupEnd!.index && end.ms === source.backupEnd!.ms;
+  return isUnchanged ? { kind: "after_silence", ...takeover } : { kind: "refused" };
+}
+
+/** Returns the timelines of the claimant's own Raft log. If the WAL proves nothing, the failover logs are compared. */
+function ownLineOf(all: readonly TimelineSummary[], claimant: Claimant): TimelineSummary[] {
+  const { history, log, revision, compared, match } = claimant;
+  const last = all.find(({ name }) => name.folder === compared) ??
+    all.findLast(({ name }) => name.cluster === history.clusterId);
+  if (last === undefined || match === "different") return [];
+  const isOwn = match === "same" ||
+    (isSameIncarnation(last.history, history) && !areForked(last.log, log) && last.revision <= revision);
+  return isOwn ? lineOf(last, all) : [];
+}
+
+function foldersOf(timelines: readonly TimelineSummary[]): string[] {
+  return [...new Set(timelines.map(({ name }) => name.folder))];
+}

@@ -1,0 +1,237 @@
+/** Who may write to a backup, what a restore then returns, and what expires. */
+
+import { expect, test } from "bun:test";
+import { ObjectsError } from "../../src/io/objects.ts";
+import { forceNewCluster, recreate, restoreBackup, restoreSnapshot, rollBackDisk, save } from "./disasters.ts";
+import { FaultyObjects } from "./faulty_objects.ts";
+import { BackupWorld } from "./support.ts";
+
+const SHORT_RETENTION = { baseIntervalMs: 5000, retentionMs: 20_000 };
+/** Longer than an owner with an interval of 3 s can be silent. */
+const SILENCE_SECONDS = 32;
+
+function obstacleOf({ archiver }: BackupWorld): string | undefined {
+  return archiver.statistics.obstacle?.code;
+}
+
+async function foldersOf(world: BackupWorld): Promise<string[]> {
+  return (await world.recordings()).map(({ name }) => name.folder);
+}
+
+async function stored(seed: number, options = {}): Promise<BackupWorld> {
+  const world = await BackupWorld.start(seed, options);
+  await world.pass(3, 3);
+  await world.archive(true);
+  return world;
+}
+
+/** Restores the original's backup on another machine, whose archiver has the same URL. */
+async function copyOf(original: BackupWorld): Promise<BackupWorld> {
+  const copy = await BackupWorld.start(99);
+  copy.objects = original.objects;
+  await restoreBackup(copy, original.moments.at(-1)!);
+  copy.startArchiver();
+  return copy;
+}
+
+async function passTogether(worlds: readonly BackupWorld[], seconds: number, writes: number): Promise<void> {
+  for (let second = 0; second < seconds; second++) for (const world of worlds) await world.pass(1, writes);
+}
+
+test.each([0, 1])("a copy stores nothing beside an original with %d writes a second, or after it", async (writes) => {
+  const original = await stored(1);
+  const copy = await copyOf(original);
+  await passTogether([original, copy], 2 * SILENCE_SECONDS, writes);
+  await original.archive(true);
+  const names = original.names("");
+  copy.startArchiver();
+  await copy.pass(2 * SILENCE_SECONDS, 1);
+  expect([obstacleOf(original), obstacleOf(copy), copy.names("")]).toEqual([undefined, "BACKUP_NOT_OWNED", names]);
+  await original.expectNewest();
+  for (const { server } of [original, copy]) await server.stop();
+});
+
+test("a restored cluster takes over from a silent owner, whose timeline then expires", async () => {
+  const world = await stored(2, SHORT_RETENTION);
+  const [source] = await foldersOf(world);
+  await restoreBackup(world, world.moments.at(-1)!);
+  await world.pass(SILENCE_SECONDS - 4, 1);
+  expect([obstacleOf(world), await foldersOf(world)]).toEqual(["BACKUP_TAKEOVER_PENDING", [source]]);
+  await world.pass(6, 1);
+  await world.archive(true);
+  await world.expectNewest();
+  await expect(world.restore({ kind: "revision", revision: 500 })).rejects.toThrow("is between two timelines");
+  await world.pass(30);
+  expect(await foldersOf(world)).toEqual([expect.not.stringContaining(source)]);
+  expect(world.failures).toEqual([]);
+  await world.server.stop();
+});
+
+test("an outage of the object store does not count as the owner's silence", async () => {
+  const original = await stored(3);
+  const copy = await copyOf(original);
+  await copy.pass(2);
+  const { objects } = copy;
+  const { read } = objects;
+  objects.read = () => Promise.reject(new ObjectsError("away", "no connection"));
+  await copy.pass(2 * SILENCE_SECONDS);
+  objects.read = read;
+  await copy.pass(5);
+  expect(obstacleOf(copy)).toBe("BACKUP_TAKEOVER_PENDING");
+  for (const { server } of [original, copy]) await server.stop();
+});
+
+test("an adoption stops the previous owner before its next chunk, and applies only once", async () => {
+  const original = await stored(4);
+  const copy = await copyOf(original);
+  await copy.adopt();
+  await copy.pass(2, 1);
+  await copy.archive(true);
+  const names = copy.names("");
+  await original.pass(5, 1);
+  expect([obstacleOf(original), original.names("")]).toEqual(["BACKUP_NOT_OWNED", names]);
+  await copy.expectNewest();
+  await original.adopt();
+  await passTogether([original, copy], 6, 1);
+  await original.archive(true);
+  expect([obstacleOf(original), obstacleOf(copy)]).toEqual([undefined, "BACKUP_NOT_OWNED"]);
+  await original.expectNewest();
+  for (const { server } of [original, copy]) await server.stop();
+});
+
+test.each([
+  ["a re-created cluster", recreate],
+  ["a reverted disk", rollBackDisk],
+  ["a restored snapshot", restoreSnapshot],
+])("%s that adopts a backup never lets its data expire, nor do its successors", async (_, disaster) => {
+  const world = await stored(6, SHORT_RETENTION);
+  const saved = await save(world);
+  await world.pass(6, 3);
+  await world.archive(true);
+  const [first] = await foldersOf(world);
+  await disaster(world, saved);
+  await world.adopt();
+  await world.pass(40, 1);
+  await forceNewCluster(world);
+  await world.pass(40, 1);
+  await world.archive(true);
+  await restoreBackup(world, world.moments.at(-1)!);
+  await world.pass(SILENCE_SECONDS + 40, 1);
+  const folders = await foldersOf(world);
+  expect([folders.length, folders.includes(first)]).toEqual([2, true]);
+  await world.server.stop();
+});
+
+test("of two archivers that begin a backup at once, only one stores a timeline", async () => {
+  const [a, b] = [await BackupWorld.start(7), await BackupWorld.start(8)];
+  b.objects = a.objects;
+  b.startArchiver();
+  await b.writeMany(5);
+  const { objects } = a;
+  const { create } = objects;
+  objects.create = async (name, data) => {
+    if (name.startsWith("head/")) {
+      objects.create = create;
+      await b.pass(4, 1);
+    }
+    return await create.call(objects, name, data);
+  };
+  await a.pass(2, 1);
+  await b.archive(true);
+  expect([obstacleOf(a), obstacleOf(b), a.names("base.json").length]).toEqual(["BACKUP_NOT_OWNED", undefined, 1]);
+  await b.expectNewest();
+  for (const { server } of [a, b]) await server.stop();
+});
+
+test.each(["missing", "damaged"])("the archiver continues its timeline if the head is %s", async (fault) => {
+  const world = await stored(9);
+  const folders = await foldersOf(world);
+  if (fault === "missing") world.removeHeads();
+  else world.objects.contents.get(world.names("head/")[0])![30] ^= 1;
+  await world.expectNewest();
+  await world.pass(20, 1);
+  await world.archive(true);
+  expect((await world.recordings()).map(({ name, rank }) => [name.folder, rank])).toEqual([[folders[0], 0]]);
+  expect([world.archiver.statistics.loss, world.failures]).toEqual([undefined, []]);
+  await world.expectNewest();
+  await world.server.stop();
+});
+
+test("a backup without a head needs --timeline only if it has several lines", async () => {
+  const world = await stored(10);
+  await forceNewCluster(world);
+  await world.pass(2, 1);
+  await world.archive(true);
+  const { text } = world.moments.at(-1)!;
+  world.removeHeads();
+  await world.expectNewest();
+  await recreate(world);
+  await world.adopt();
+  await world.pass(2, 1);
+  await world.archive(true);
+  world.removeHeads();
+  await expect(world.restore({ kind: "newest" })).rejects.toThrow(/several histories.*--timeline 2-.*--timeline 3-/s);
+  expect((await world.restore({ kind: "newest" }, 1)).text).toBe(text);
+  world.startArchiver();
+  await world.pass(2, 1);
+  await world.archive(true);
+  await world.expectNewest();
+  await world.server.stop();
+});
+
+test("a timeline outside the chain that ends later makes a restore ask", async () => {
+  const world = await stored(11);
+  await restoreBackup(world, world.moments.at(-1)!);
+  await world.adopt();
+  await world.pass(3, 1);
+  await world.archive(true);
+  world.objects.contents.delete(world.names("head/").at(-1)!);
+  await expect(world.restore({ kind: "newest" })).rejects.toThrow("owns the backup, but another one ends later");
+  await world.server.stop();
+});
+
+test("at an upgrade, a copy that has long run beside its original leaves it the first head", async () => {
+  const original = await stored(12);
+  const copy = await copyOf(original);
+  const shared = original.objects;
+  // Release 0.11.0 lets both write. Here each writes to a store of its own, and the two are merged afterwards.
+  copy.objects = new FaultyObjects(copy.random);
+  copy.startArchiver();
+  await passTogether([original, copy], 140, 0);
+  for (const [name, data] of copy.objects.contents) if (!shared.contents.has(name)) shared.contents.set(name, data);
+  original.removeHeads();
+  copy.objects = shared;
+  for (const world of [copy, original]) world.startArchiver();
+  await passTogether([copy, original], 2, 1);
+  expect([obstacleOf(copy), obstacleOf(original)]).toEqual(["BACKUP_NOT_OWNED", undefined]);
+  for (const { server } of [original, copy]) await server.stop();
+});
+
+test("a backup that vanishes begins again, and is reported until an operator confirms it", async () => {
+  const world = await stored(13);
+  world.objects.contents.clear();
+  await world.pass(20, 1);
+  await world.archive(true);
+  await world.expectNewest();
+  expect(world.archiver.statistics.loss).toMatchObject({ code: "BACKUP_VANISHED", severity: "problem" });
+  await world.adopt();
+  await world.pass(1);
+  expect(world.archiver.statistics.loss).toBeUndefined();
+  await world.server.stop();
+});
+
+test("an archiver that fails between its head and its first manifest begins again, and reports no loss", async () => {
+  const world = await BackupWorld.start(14);
+  const { objects } = world;
+  const { create } = objects;
+  objects.create = (name, data) => {
+    if (!name.endsWith("base.json")) return create.call(objects, name, data);
+    objects.create = create;
+    return Promise.reject(new ObjectsError("away", "no connection"));
+  };
+  await world.pass(3, 1);
+  await world.archive(true);
+  expect([world.names("head/").length, world.archiver.statistics.loss]).toEqual([2, undefined]);
+  await world.expectNewest();
+  await world.server.stop();
+});
