@@ -87,15 +87,15 @@ export {
   type Declarations,
   type DeclaredPermission,
   type DeclaredRole,
-  droppedGrants,
   EMPTY_LEDGER,
   type Item,
   type Ledger,
   LEDGER_PATH,
-  type LedgerStore,
+  type LocalLedger,
   Provisioner,
   type ProvisioningReport,
-  type UndeclaredGrant,
+  type Review,
+  USERS_RECORD_ROLE,
 } from "./provisioning/mod.ts";
 export { ANONYMOUS, type Caller, clientNameOf, isNameless, ReplaceableCaller, usersOf } from "./common/mod.ts";
 export {

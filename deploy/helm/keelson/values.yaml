@@ -51,7 +51,7 @@ httpKeys: false
 guestRole: ""
 
 # Roles and users in the format of --auth-users-file (docs/access-control.md). A change restarts no pod.
-# What you remove is revoked, so pass these values to every upgrade.
+# What you remove is revoked, so pass these values to every upgrade, and to an installation that restores a backup.
 auth:
   roles: []
   users: []

@@ -294,7 +294,12 @@ export const MEMBER_ROWS = {
   USERS_FILE_DOUBTFUL: [
     "warning",
     "has a doubtful prefix in its --auth-users-file[: {doubts}][, and {moreCount} more in its log]",
-    'correct the prefix, which its log names. If it is meant, write it with key and range-end; for all keys, set both to "\\0"',
+    'correct the prefix, which its log names; a new one is not granted. If it is meant, write it with key and range-end; for all keys, set both to "\\0"',
+  ],
+  USERS_FILE_DIFFERS: [
+    "warning",
+    "does not apply its --auth-users-file, because the cluster follows another member's version",
+    "give every member the same file. Start or remove any member that is down",
   ],
   GRANTS_UNDECLARED: [
     "warning",
@@ -304,7 +309,7 @@ export const MEMBER_ROWS = {
   GRANTS_MISSING: [
     "warning",
     "finds that grants of its --auth-users-file were taken away, and does not repeat them",
-    "give every member the same file. Then remove from it the grants that its log names, or add them by hand",
+    "remove from the file the grants that its log names, or add them by hand",
   ],
   AUTHENTICATION_MISSING: [
     "warning",

@@ -1,5 +1,6 @@
 /**
- * Tells a member without a ledger of the users file (member/provisioning) which items its peers have applied. The
+ * Asks peers which items of the users file they have applied (member/provisioning). 0.11.0 keeps that on each member's
+ * disk, so a new member must ask while its cluster has no record yet, and a new member of 0.11.0 always asks. The
  * response is a JSON array of item IDs (frozen).
  */
 
@@ -26,6 +27,10 @@ export class LedgerExchange {
     this.#appliedIds = appliedIds;
   }
 
+  isConnected(id: bigint): boolean {
+    return this.#parts.isConnected(id);
+  }
+
   respond(): PeerResponse {
     if (this.#appliedIds === undefined) return textResponse(503, "this member is starting");
     return { status: 200, contentType: JSON_TYPE, body: utf8(JSON.stringify([...this.#appliedIds()])) };
@@ -44,7 +49,7 @@ export class LedgerExchange {
 }
 
 function idsIn(response: PeerResponse | undefined): string[] | undefined {
-  // etcd and 0.10.0 keep no ledger.
+  // etcd keeps no ledger.
   if (response?.status === 404) return [];
   if (response?.status !== 200) return undefined;
   const ids: unknown = attempt(() => JSON.parse(utf8Text(response.body)));

@@ -41,7 +41,7 @@ export function undeclaredGrants(auth: AuthStore, { roles, users }: Declarations
 }
 
 /** Whether `held` adds nothing to `wide`. It is then not worth revoking, and may be what `wide` should have been. */
-function covers(wide: Permission, held: Permission): boolean {
+export function covers(wide: Permission, held: Permission): boolean {
   const end = held.rangeEnd.length === 0 ? successor(held.key) : held.rangeEnd;
   return wide.type === held.type && compareBytes(wide.key, held.key) <= 0 &&
     (isFromKey(wide.rangeEnd) || (!isFromKey(end) && compareBytes(end, wide.rangeEnd) <= 0));

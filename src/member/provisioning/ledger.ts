@@ -1,9 +1,10 @@
 /**
- * What one member has applied of its declarations. The member acts only on the difference between the ledger and its
- * next declarations. A member whose copy is outdated therefore undoes nothing that another has done, and once all
- * copies are equal, the last change of each grant agrees with them.
+ * What the users file has granted. A pass acts only on the difference between the ledger and the file, so it neither
+ * revokes what was granted by hand, nor repeats what was revoked by hand.
  */
 
+import { bytesFromLatin1 } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { type Grant, rangeId } from "./grants.ts";
 
@@ -24,30 +25,41 @@ export type Item =
 export type Items = ReadonlyMap<string, Item>;
 
 export interface Ledger {
-  /** The items that this member has applied. It does not apply them again. */
+  /** The items that have been applied. They are not applied again. */
   readonly applied: Items;
-  /** The items that this member has begun to apply or to revoke. The cluster may or may not have them. */
+  /** The items that a member has begun to apply or to revoke. The cluster may or may not have them. */
   readonly unsettled: Items;
+  /** The doubtful permissions that are held back. They stay so even if the grants that raised the doubt are revoked. */
+  readonly held: Items;
+  /** The users of OIDC persons that the file has created, and still declares. */
+  readonly created: Items;
 }
 
-export interface LedgerStore {
-  readonly ledger: Ledger;
-  /** False until a ledger has been saved. `ledger` is empty then, although the cluster may have applied the file. */
-  readonly hasRecord: boolean;
-  /** Replaces the ledger. It is durable once this resolves. */
-  save(ledger: Ledger): Promise<void>;
+export const LEDGER_PARTS: readonly (keyof Ledger)[] = ["applied", "unsettled", "held", "created"];
+
+export function ledgerOf(items: (part: keyof Ledger) => Items): Ledger {
+  return { applied: items("applied"), unsettled: items("unsettled"), held: items("held"), created: items("created") };
 }
 
-/** Where a server stores the ledger in its data directory (frozen). */
-export const LEDGER_PATH = "member/users-applied";
+export const EMPTY_LEDGER: Ledger = ledgerOf(() => new Map());
 
-export const EMPTY_LEDGER: Ledger = { applied: new Map(), unsettled: new Map() };
-
-/** Members send these IDs to each other, so their form is frozen. */
+/** The cluster's record stores these IDs, and members send them to each other, so their form is frozen. */
 export function itemId(item: Item): string {
   const user = "user" in item ? item.user : "";
   const role = "role" in item ? item.role : "";
   return JSON.stringify([user, role, item.kind, ...item.kind === "permission" ? [item.type, rangeId(item)] : []]);
+}
+
+/** Reverses `itemId`, and skips any text that is not an ID. */
+export function itemsOfIds(ids: Iterable<string>): Item[] {
+  const parse = (id: string): Item => {
+    const [user, role, kind, type, range] = JSON.parse(id);
+    if (kind !== "permission") return { kind, user, role };
+    const keySize = parseInt(range);
+    const bytes = bytesFromLatin1(range.slice(`${keySize} `.length));
+    return { kind, role, type, key: bytes.subarray(0, keySize), rangeEnd: bytes.subarray(keySize) };
+  };
+  return [...ids].flatMap((id) => attempt(() => parse(id)) ?? []);
 }
 
 export function byId(items: readonly Item[]): Items {
@@ -80,23 +92,22 @@ export function itemsOf(declared: Declarations): Items {
   return declaredItems.get(declared)!;
 }
 
-/** Returns a member's first ledger: the declared items that its peers have applied. It revokes nothing. */
-export function inheritedLedger(declared: Declarations, appliedIds: ReadonlySet<string>): Ledger {
-  return { applied: new Map([...itemsOf(declared)].filter(([id]) => appliedIds.has(id))), unsettled: new Map() };
-}
-
 /**
  * Returns the ledger to save before the first change. If the pass is interrupted and the declarations change again, the
  * next pass still revokes what this one has granted, and grants what this one has revoked.
  */
-export function ledgerBefore({ applied, unsettled }: Ledger, declared: Declarations): Ledger {
+export function ledgerBefore(ledger: Ledger, declared: Declarations): Ledger {
+  const { applied, unsettled } = ledger;
   const items = itemsOf(declared);
   const kept = new Map([...applied].filter(([id]) => items.has(id)));
-  return { applied: kept, unsettled: new Map([...applied, ...unsettled, ...items].filter(([id]) => !kept.has(id))) };
+  const others = new Map([...applied, ...unsettled, ...items].filter(([id]) => !kept.has(id)));
+  return { ...ledger, applied: kept, unsettled: others };
 }
 
 /** Returns the ledger to save after a whole pass, which could not apply or revoke the `failed` items. */
-export function ledgerAfter(declared: Declarations, failed: readonly Item[]): Ledger {
+export function ledgerAfter({ held, created }: Ledger, declared: Declarations, failed: readonly Item[]): Ledger {
+  const items = itemsOf(declared);
   const unsettled = byId(failed);
-  return { applied: new Map([...itemsOf(declared)].filter(([id]) => !unsettled.has(id))), unsettled };
+  const applied = new Map([...items].filter(([id]) => !unsettled.has(id)));
+  return { applied, unsettled, held, created: new Map([...created].filter(([id]) => items.has(id))) };
 }

@@ -1,4 +1,4 @@
-/** Finds what a member has applied and still declares, but a command or another member has since taken away. */
+/** Finds what the users file has granted and still declares, but a command has since taken away. */
 
 import type { AuthStore } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";

@@ -5,18 +5,20 @@
  * It knows nothing of files or flags.
  *
  * Invariants
- * 1. Every step is derived from the replicated state and from this member's ledger, so a member can continue after a
- *    crash, and several can work at once.
+ * 1. Every step is derived from the replicated state, which includes the ledger. So a member can continue after a crash
+ *    or another's, and several can work at once.
  * 2. Nothing is proposed for what is already as declared, and no grant that the ledger lists as applied is repeated.
  * 3. A grant is in the ledger before it is proposed, and only grants in the ledger are revoked.
- * 4. No user or role is deleted, and the last administrator who can log in keeps the role root and its password.
- * 5. A member without a ledger begins with the items that its peers have applied.
+ * 4. No role is deleted, and no user but that of an OIDC person. The last administrator who can log in keeps the role
+ *    root and its password.
+ * 5. The cluster follows one version of the declarations. A member whose copy is behind changes nothing.
  *
- * Read: declarations, grants, ledger, revocations, missing_items, prefix_doubts, provisioner.
+ * Read: declarations, grants, ledger, revocations, missing_items, prefix_doubts, auth_changes, reconciler, record_role,
+ * users_record, provisioner.
  */
 
 export type { Declarations, DeclaredPermission, DeclaredRole } from "./declarations.ts";
-export type { UndeclaredGrant } from "./grants.ts";
-export { byId, EMPTY_LEDGER, type Item, type Ledger, LEDGER_PATH, type LedgerStore } from "./ledger.ts";
-export { Provisioner, type ProvisioningReport } from "./provisioner.ts";
-export { droppedGrants } from "./revocations.ts";
+export { byId, EMPTY_LEDGER, type Item, type Ledger } from "./ledger.ts";
+export { LEDGER_PATH, type LocalLedger, Provisioner, type Review } from "./provisioner.ts";
+export type { ProvisioningReport } from "./reconciler.ts";
+export { USERS_RECORD_ROLE } from "./users_record.ts";

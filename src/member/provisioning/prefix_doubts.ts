@@ -5,17 +5,25 @@
 
 import { equalBytes, prefixEnd, utf8Text } from "../../base/bytes.ts";
 import { grantDoubt, type PrefixGrant } from "../../base/text/grant_doubt.ts";
-import type { AuthStore } from "../../state/auth/mod.ts";
+import { type AuthStore, PermissionType } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";
-import { rangeId } from "./grants.ts";
+import { covers, rangeId } from "./grants.ts";
+import { byId, type Item, itemId, type Items, type Ledger } from "./ledger.ts";
 
 /** A prefix is compared with at most this many grants inside it, so that thousands of roles do not stall the member. */
 const COMPARED_MAX = 100;
 
-/** Describes each declared prefix that is `/`, has spaces around it, or seems to cover other tenants. */
-export function prefixDoubts(auth: AuthStore, { roles }: Declarations): string[] {
+export interface PrefixDoubt {
+  readonly item: Item;
+  readonly text: string;
+  /** The grant would be new, so it is not made. */
+  readonly isHeld: boolean;
+}
+
+/** Returns each declared prefix that is `/`, has spaces around it, seems to cover other tenants, or was held back. */
+export function prefixDoubts(auth: AuthStore, ledger: Ledger, { roles }: Declarations): PrefixDoubt[] {
   const declared = roles.flatMap(({ name: role, permissions }) =>
-    permissions.flatMap(({ prefix, type }) => prefix === undefined ? [] : { role, prefix, type })
+    permissions.flatMap(({ prefix, ...range }) => prefix === undefined ? [] : { role, prefix, ...range })
   );
   const ranges = new Map(roles.map(({ name, permissions }) => [name, new Set(permissions.map(rangeId))]));
   const undeclared = auth.roleNames().flatMap((role) =>
@@ -34,7 +42,7 @@ export function prefixDoubts(auth: AuthStore, { roles }: Declarations): string[]
   };
   // Thousands of roles may share a prefix. If it is fine for a role without a name, it is fine for all of them.
   const isFine = new Map<string, boolean>();
-  return declared.flatMap((grant) => {
+  const describe = (grant: Required<Pick<PrefixGrant, "role" | "prefix" | "type">>): string | undefined => {
     const { role, prefix, type } = grant;
     const quoted = JSON.stringify(prefix);
     const id = `${type} ${prefix}`;
@@ -42,6 +50,30 @@ export function prefixDoubts(auth: AuthStore, { roles }: Declarations): string[]
     if (prefix !== prefix.trim()) return `role ${role} has spaces around its prefix ${quoted}`;
     if (!isFine.has(id)) isFine.set(id, doubtOf({ role: "\0", prefix, type }) === undefined);
     const doubt = isFine.get(id) ? undefined : doubtOf(grant);
-    return doubt === undefined ? [] : `role ${role} has the prefix ${quoted}, which also ${doubt}`;
+    return doubt && `role ${role} has the prefix ${quoted}, which also ${doubt}`;
+  };
+  return declared.flatMap(({ prefix, ...grant }) => {
+    const item: Item = { kind: "permission", ...grant };
+    const id = itemId(item);
+    const doubt = describe({ prefix, ...grant });
+    if (doubt === undefined && !ledger.held.has(id)) return [];
+    const isGranted = auth.permissions(item.role)?.some((one) =>
+      covers(one, item) || covers(one, { ...item, type: PermissionType.READWRITE })
+    );
+    const isHeld = !isGranted && !ledger.applied.has(id) && !ledger.unsettled.has(id);
+    if (!isHeld) return doubt === undefined ? [] : { item, text: doubt, isHeld };
+    const text = doubt ?? `role ${item.role} has the prefix ${JSON.stringify(prefix)}, which covered other roles' keys`;
+    return { item, text: `${text} (not granted)`, isHeld };
   });
+}
+
+/** Returns the permissions that are held back, and the declarations without them. */
+export function holdBack(auth: AuthStore, ledger: Ledger, declared: Declarations): [held: Items, rest: Declarations] {
+  const held = byId(prefixDoubts(auth, ledger, declared).filter(({ isHeld }) => isHeld).map(({ item }) => item));
+  if (held.size === 0) return [held, declared];
+  const roles = declared.roles.map(({ name, permissions }) => ({
+    name,
+    permissions: permissions.filter((one) => !held.has(itemId({ kind: "permission", role: name, ...one }))),
+  }));
+  return [held, { roles, users: declared.users }];
 }

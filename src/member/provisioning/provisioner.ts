@@ -1,95 +1,96 @@
-import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import { type AuthStore, failsToReduce, type Permission, PermissionType, ROOT } from "../../state/auth/mod.ts";
-import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
-import {
-  AuthEnableRequestSchema,
-  AuthRoleAddRequestSchema,
-  AuthRoleGrantPermissionRequestSchema,
-  AuthRoleRevokePermissionRequestSchema,
-  AuthUserAddRequestSchema,
-  AuthUserChangePasswordRequestSchema,
-  AuthUserGrantRoleRequestSchema,
-  AuthUserRevokeRoleRequestSchema,
-} from "../../gen/etcdserverpb/auth_pb.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { utf8 } from "../../base/bytes.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import type { Crypto } from "../../io/crypto.ts";
+import { type AuthStore, ROOT } from "../../state/auth/mod.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
-import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Read } from "../common/mod.ts";
-import type { StateFacade } from "../facade/mod.ts";
-import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
-import { type Grant, rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
+import { AuthChanges, type ChangedMember } from "./auth_changes.ts";
+import type { Declarations } from "./declarations.ts";
+import { type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
 import {
-  inheritedLedger,
+  byId,
+  EMPTY_LEDGER,
   type Item,
   itemId,
+  type Items,
+  itemsOf,
+  itemsOfIds,
   type Ledger,
   ledgerAfter,
   ledgerBefore,
-  type LedgerStore,
-  type PasswordItem,
-  roleItems,
-  userItems,
+  ledgerOf,
 } from "./ledger.ts";
 import { missingItems } from "./missing_items.ts";
-import { prefixDoubts } from "./prefix_doubts.ts";
-import {
-  dormantPasswords,
-  hasOtherAdministrator,
-  hasPassword,
-  type Identification,
-  planRevocations,
-  type Revocations,
-} from "./revocations.ts";
+import { holdBack, prefixDoubts } from "./prefix_doubts.ts";
+import { type ProvisioningReport, Reconciler } from "./reconciler.ts";
+import { RecordRole } from "./record_role.ts";
+import { dormantPasswords, droppedGrants, type Identification, planRevocations } from "./revocations.ts";
+import { type Peer, USERS_RECORD_ROLE, UsersRecord } from "./users_record.ts";
 
-export interface ProvisionedMember {
-  readonly keyspace: Keyspace;
-  readonly facade: StateFacade;
+export interface ProvisionedMember extends ChangedMember {
+  readonly id: bigint;
   readonly members: readonly { readonly id: bigint }[];
   readonly ledgerExchange: {
     serve(appliedIds: () => Iterable<string>): void;
     collect(memberIds: readonly bigint[]): Promise<ReadonlySet<string> | undefined>;
+    isConnected(id: bigint): boolean;
   };
   readonly impairments: { has(code: "QUARANTINED"): boolean };
   linearizableRead(read: Read): void;
 }
 
-export interface ProvisioningReport {
-  /** The changes that this member made. */
-  readonly changes: string[];
-  /** Declarations that could not be applied. */
-  readonly problems: string[];
+/** Where a server stores its `LocalLedger` in its data directory (frozen). */
+export const LEDGER_PATH = "member/users-applied";
+
+/** The ledger that 0.11.0 keeps on each member's disk. */
+export interface LocalLedger {
+  /** What 0.11.0 has recorded, until `save` replaces it. */
+  readonly earlier: Ledger | undefined;
+  /** Stores what 0.11.0 needs if the member returns to it. */
+  save(ledger: Ledger): Promise<void>;
 }
 
-/** One attempt to apply the declarations. */
-interface Pass extends ProvisioningReport {
-  readonly revocations: Revocations;
-  /** The items that could not be applied or revoked. The next pass tries them again. */
-  readonly failed: Item[];
-  isDue(item: Item): boolean;
+export interface ProvisionerParts {
+  readonly member: ProvisionedMember;
+  readonly crypto: Crypto;
+  readonly identification: Identification;
+  /** Undefined without a users file. */
+  readonly local: LocalLedger | undefined;
 }
 
-/** Errors which mean that another member took the same step first. */
-const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permission_not_granted", "role_not_granted"];
+/** How the users and roles differ from what the declarations seem to mean. */
+export interface Review {
+  readonly doubts: readonly string[];
+  /** The undeclared grants that stay. Those in the ledger are about to be revoked. */
+  readonly undeclared: readonly UndeclaredGrant[];
+  readonly missing: readonly string[];
+}
 
-const LAST_ADMINISTRATOR =
-  "because no other administrator can log in: declare root, or another user with the role root, with a password-file";
+/** The digest that stands for a member without a users file (frozen). */
+const NO_FILE = "0";
+const SUPERSEDED = new Error("the cluster has begun to follow another version");
 
-/** Applies declared users and roles. Methods reject if the cluster does not respond, and can be called again. */
+/**
+ * Applies declared users and roles, and keeps the cluster's record of them. Methods reject if the cluster does not
+ * respond, and can be called again. Calls must not overlap.
+ */
 export class Provisioner {
-  readonly #member: ProvisionedMember;
-  readonly #store: LedgerStore;
-  readonly #identification: Identification;
-  /** Caches each user's declared password with a hash known to match it, which saves a bcrypt run. */
-  #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
-  /** The users in the declarations that were last applied, by name. */
-  #declared = new Map<string, DeclaredUser>();
-  #outdated: AbortSignal | undefined;
+  readonly #parts: ProvisionerParts;
+  readonly #changes: AuthChanges;
+  readonly #reconciler: Reconciler;
+  readonly #record: UsersRecord;
+  readonly #digests = new WeakMap<Items, string>();
+  /** What the peers have applied, while the cluster has no record and this member no local ledger. */
+  #inherited: Ledger | undefined;
+  /** Throws once the running pass must propose nothing more. */
+  #checkPass: (() => void) | undefined;
 
-  constructor(member: ProvisionedMember, store: LedgerStore, identification: Identification) {
-    this.#store = store;
-    this.#identification = identification;
-    this.#member = member;
-    member.ledgerExchange.serve(() => store.ledger.applied.keys());
+  constructor(parts: ProvisionerParts) {
+    this.#parts = parts;
+    this.#changes = new AuthChanges(parts.member, () => this.#checkPass?.());
+    this.#reconciler = new Reconciler(this.#changes, parts.identification);
+    this.#record = new UsersRecord(new RecordRole(USERS_RECORD_ROLE, this.#changes));
+    parts.member.ledgerExchange.serve(() => this.#ledger.applied.keys());
   }
 
   get wasEverEnabled(): boolean {
@@ -98,7 +99,7 @@ export class Provisioner {
 
   /** The cluster has never held a key, and authentication has never been enabled. */
   get isClusterNew(): boolean {
-    return this.#member.keyspace.store.revision === FIRST_REVISION && !this.wasEverEnabled;
+    return this.#parts.member.keyspace.store.revision === FIRST_REVISION && !this.wasEverEnabled;
   }
 
   /** A number that grows with each change of a user or a role. */
@@ -106,296 +107,178 @@ export class Provisioner {
     return this.#auth.revision;
   }
 
-  prefixDoubts(declared: Declarations): string[] {
-    return prefixDoubts(this.#auth, declared);
+  /** This is the same object until the cluster's record changes. */
+  get recorded(): object {
+    return this.#record.ledger;
   }
 
-  /** Returns the undeclared grants that stay. Those in the ledger are about to be revoked. */
-  undeclaredGrants(declared: Declarations): UndeclaredGrant[] {
-    const { applied, unsettled } = this.#store.ledger;
-    return undeclaredGrants(this.#auth, declared)
-      .filter(({ grant }) => !applied.has(itemId(grant)) && !unsettled.has(itemId(grant)));
+  /** Whether the cluster follows another member's version instead of these declarations. */
+  isBehind(declared: Declarations): boolean {
+    const earlier = this.#parts.local?.earlier;
+    const own = this.#record.copyOf(this.#id) ?? (earlier && this.#digestOf(earlier.applied));
+    return !this.#record.follows(this.#digestOf(itemsOf(declared)), own, this.#peers);
   }
 
-  missingItems(declared: Declarations): string[] {
-    return missingItems(this.#auth, this.#store.ledger, declared);
-  }
-
-  /** Creates root, applies the declarations, and enables authentication last. Does nothing if it was ever enabled. */
-  async enableOnce(declared: Declarations, rootPassword: string | undefined): Promise<ProvisioningReport> {
-    const report: ProvisioningReport = { changes: [], problems: [] };
-    await this.#catchUp();
-    if (this.wasEverEnabled) return report;
-    const declaredRoot = declared.users.find(({ name }) => name === ROOT);
-    const root = {
-      name: ROOT,
-      password: declaredRoot?.password ?? rootPassword,
-      roles: [...new Set([ROOT, ...declaredRoot?.roles ?? []])],
+  review(declared: Declarations): Review {
+    const ledger = this.#ledger;
+    const isRecorded = (item: Item): boolean => ledger.applied.has(itemId(item)) || ledger.unsettled.has(itemId(item));
+    return {
+      doubts: prefixDoubts(this.#auth, ledger, declared).map(({ text }) => text),
+      undeclared: undeclaredGrants(this.#auth, declared).filter(({ grant }) => !isRecorded(grant)),
+      missing: missingItems(this.#auth, ledger, declared),
     };
-    const roles = [{ name: ROOT, permissions: [] }, ...declared.roles];
-    const users = [root, ...declared.users.filter((user) => user !== declaredRoot)];
-    await this.#store.save(ledgerBefore(this.#store.ledger, declared));
-    await this.#apply({ roles, users }, {
-      ...report,
-      revocations: { passwords: [], early: [], late: [] },
-      failed: [],
-      isDue: () => true,
-    });
-    if (!this.wasEverEnabled && await this.#propose(RaftOperation.AUTH_ENABLE, AuthEnableRequestSchema, {})) {
-      report.changes.push("enabled authentication");
+  }
+
+  /** Creates root, applies the users file, and enables authentication last. Does nothing if it was ever enabled. */
+  async enableOnce(declared: Declarations | undefined, rootPassword: string | undefined): Promise<string[]> {
+    await this.#catchUp();
+    if (this.wasEverEnabled) return [];
+    const password = declared?.users.find(({ name }) => name === ROOT)?.password ?? rootPassword;
+    const root = { roles: [{ name: ROOT, permissions: [] }], users: [{ name: ROOT, password, roles: [ROOT] }] };
+    const { changes } = await this.grantUnrecorded(root);
+    // Revocations are left to a later pass, which first waits for a file that may be half-saved.
+    if (declared !== undefined && (await this.prepare(declared)).length === 0) {
+      changes.push(...(await this.apply(declared)).changes);
     }
+    if (!this.wasEverEnabled && await this.#changes.enable()) changes.push("enabled authentication");
+    return changes;
+  }
+
+  /** Grants the declarations as an administrator would by hand. It revokes nothing, and leaves the record alone. */
+  async grantUnrecorded(declared: Declarations): Promise<ProvisioningReport> {
+    const report: ProvisioningReport = { changes: [], problems: [] };
+    const revocations = planRevocations(this.#auth, EMPTY_LEDGER, declared);
+    await this.#reconciler.run(declared, { ...report, revocations, failed: [], isDue: () => true });
     return report;
   }
 
+  /** Learns what has been applied so far, and returns what `apply` would revoke. Call it directly before `apply`. */
+  async prepare(declared: Declarations): Promise<Item[]> {
+    const { member, local } = this.#parts;
+    await this.#catchUp();
+    this.#inherited = undefined;
+    if (this.#record.current === undefined && local?.earlier === undefined && !this.isClusterNew) {
+      const ids = await member.ledgerExchange.collect(member.members.map(({ id }) => id));
+      if (ids === undefined) throw new Error("a peer has not yet reported what it has applied of its users file");
+      // The peers may have applied some of these items only just now.
+      await this.#catchUp();
+      if (this.#record.current === undefined) this.#inherited = { ...EMPTY_LEDGER, applied: byId(itemsOfIds(ids)) };
+    }
+    return droppedGrants(this.#ledger, declared);
+  }
+
   /**
-   * Applies what the declarations add to the ledger, and revokes what they drop from it. It proposes nothing more once
-   * `outdated` is aborted: the first pass may take minutes, in which an administrator may remove a user from the
-   * declarations and delete it. Calls must not overlap.
+   * Applies what the declarations add to the ledger, and revokes what they drop from it, unless they are behind. It
+   * proposes nothing more once `outdated` is aborted: the first pass may take minutes, in which an administrator may
+   * remove a user from the declarations and delete it.
    */
   async apply(declared: Declarations, outdated?: AbortSignal): Promise<ProvisioningReport> {
     const report: ProvisioningReport = { changes: [], problems: [] };
-    this.#outdated = outdated;
+    const { local } = this.#parts;
+    const digest = this.#digestOf(itemsOf(declared));
     try {
-      await this.#catchUp();
-      const earlier = this.#store.hasRecord ? this.#store.ledger : await this.#inherit(declared);
       outdated?.throwIfAborted();
-      const ledger = ledgerBefore(earlier, declared);
-      await this.#store.save(ledger);
-      const pass: Pass = {
-        ...report,
-        revocations: planRevocations(ledger, declared),
-        failed: dormantPasswords(this.#auth, ledger, declared),
-        isDue: (item) => !ledger.applied.has(itemId(item)),
+      if (this.isBehind(declared)) {
+        await this.#recordCopy(digest);
+        if (local?.earlier === undefined) await local?.save(ledgerAfter(EMPTY_LEDGER, declared, []));
+        return report;
+      }
+      await this.#takeOver();
+      if (this.#record.current === digest) await this.#recordCopy(digest);
+      else await this.#record.addCopy(this.#id, digest, "applied", this.#peers);
+      this.#checkPass = () => {
+        outdated?.throwIfAborted();
+        if (this.#record.current !== digest) throw SUPERSEDED;
       };
-      await this.#apply(declared, pass);
-      await this.#store.save(ledgerAfter(declared, pass.failed));
+      await this.#run(declared, report);
       return report;
     } catch (error) {
-      if (error !== outdated?.reason) throw error;
+      if (error !== outdated?.reason && error !== SUPERSEDED) throw error;
       return { ...report, problems: [] };
     } finally {
-      this.#outdated = undefined;
+      this.#checkPass = undefined;
     }
   }
 
-  /** Without its peers' ledgers, a new member would grant again what an administrator has taken away by hand. */
-  async #inherit(declared: Declarations): Promise<Ledger> {
-    const { ledgerExchange, members } = this.#member;
-    const appliedIds = await ledgerExchange.collect(members.map(({ id }) => id));
-    if (appliedIds === undefined) throw new Error("a peer has not yet reported what it has applied of its users file");
-    // The peers may have applied some of these items only just now.
-    await this.#catchUp();
-    return inheritedLedger(declared, appliedIds);
+  /** Records that this member no longer has a users file, so that the cluster does not keep following its last one. */
+  async withdraw(): Promise<void> {
+    if (this.#record.copyOf(this.#id) !== undefined) await this.#recordCopy(NO_FILE);
   }
 
-  /** The auth store is looked up each time, because a snapshot replaces it. */
+  async #run(all: Declarations, report: ProvisioningReport): Promise<void> {
+    const { identification, local } = this.#parts;
+    const earlier = this.#record.ledger;
+    const [held, declared] = holdBack(this.#auth, earlier, all);
+    if (held.size > 0) report.problems.push("a doubtful prefix is not granted");
+    const people = declared.users.flatMap(({ name: user }): Item | [] =>
+      identification.isPerson(user) && this.#auth.user(user) === undefined ? { kind: "user", user } : []
+    );
+    const ledger = ledgerBefore(
+      { ...earlier, held, created: byId([...earlier.created.values(), ...people]) },
+      declared,
+    );
+    await this.#record.save(ledger);
+    const failed: Item[] = dormantPasswords(this.#auth, ledger, declared);
+    const revocations = planRevocations(this.#auth, ledger, declared);
+    const isDue = (item: Item): boolean => !ledger.applied.has(itemId(item));
+    await this.#reconciler.run(declared, { ...report, revocations, failed, isDue });
+    const settled = ledgerAfter(ledger, declared, failed);
+    await this.#record.save(settled);
+    await local?.save(settled);
+  }
+
+  /** Moves what 0.11.0 has recorded into the cluster's record. */
+  async #takeOver(): Promise<void> {
+    const ledger = this.#ledger;
+    if (ledger === this.#record.ledger) return;
+    await this.#record.save(ledger);
+    this.#inherited = undefined;
+    await this.#parts.local?.save(ledger);
+  }
+
+  /** The cluster's ledger, together with any of 0.11.0 that it has yet to take over. */
+  get #ledger(): Ledger {
+    const { ledger, current } = this.#record;
+    const earlier = this.#parts.local?.earlier ?? this.#inherited;
+    if (earlier === undefined) return ledger;
+    // A member that had the current version, and then returned to 0.11.0, knows of the edits that the record has missed.
+    const isNewer = current !== undefined && this.#record.copyOf(this.#id) === current;
+    if (isNewer) return { ...ledger, applied: earlier.applied, unsettled: earlier.unsettled };
+    return ledgerOf((part) => new Map([...ledger[part], ...earlier[part]]));
+  }
+
+  async #recordCopy(digest: string): Promise<void> {
+    if (this.#record.copyOf(this.#id) !== digest) await this.#record.addCopy(this.#id, digest, "seen", this.#peers);
+  }
+
+  /** Identifies a version by its items (frozen). Comments, order and the values of passwords do not count. */
+  #digestOf(items: Items): string {
+    if (!this.#digests.has(items)) {
+      const text = [...items.keys()].sort().join("\n");
+      this.#digests.set(items, this.#parts.crypto.sha256(utf8(text)).toHex());
+    }
+    return this.#digests.get(items)!;
+  }
+
   get #auth(): AuthStore {
-    return this.#member.keyspace.auth;
+    return this.#changes.auth;
+  }
+
+  get #id(): string {
+    return idText(this.#parts.member.id);
+  }
+
+  get #peers(): Peer[] {
+    const { id: ownId, members, ledgerExchange } = this.#parts.member;
+    return members.flatMap(({ id }) =>
+      id === ownId ? [] : { id: idText(id), isConnected: ledgerExchange.isConnected(id) }
+    );
   }
 
   async #catchUp(): Promise<void> {
-    if (this.#member.impairments.has("QUARANTINED")) throw new Error("this member is in quarantine");
-    const error = await new Promise((resolve) => this.#member.linearizableRead(resolve));
+    const { member } = this.#parts;
+    if (member.impairments.has("QUARANTINED")) throw new Error("this member is in quarantine");
+    const error = await new Promise((resolve) => member.linearizableRead(resolve));
     if (error !== undefined) throw new Error(String(error));
   }
-
-  async #apply({ roles, users }: Declarations, pass: Pass): Promise<void> {
-    const before = this.#declared;
-    this.#declared = new Map(users.map((user) => [user.name, user]));
-    this.#hashes = new Map([...this.#hashes].filter(([name]) => this.#declared.has(name)));
-    for (const item of pass.revocations.passwords) {
-      if (!this.#isLastPassword(item)) await this.#revokePassword(item, pass);
-    }
-    for (const grant of pass.revocations.early) await this.#revoke(grant, pass);
-    for (const role of roles) await this.#applyRole(role, pass);
-    // Edited users go first, so that they do not wait while a newly started member checks all other passwords.
-    const { edited = [], same = [] } = Object.groupBy(
-      users,
-      (user) => isSame(user, before.get(user.name)) ? "same" : "edited",
-    );
-    // Revocations do not wait for those checks either.
-    const { gaining = [], others = [] } = Object.groupBy(
-      [...edited, ...same],
-      (user) => this.#gainsRole(user, pass) ? "gaining" : "others",
-    );
-    for (const user of gaining) await this.#applyUser(user, pass);
-    for (const grant of pass.revocations.late) {
-      if (!this.#isLastWayIn(grant)) await this.#revoke(grant, pass);
-    }
-    for (const user of others) await this.#applyUser(user, pass);
-    // The same edit may have given another administrator a password.
-    for (const grant of pass.revocations.late) {
-      if (grant.role === ROOT) await this.#revoke(grant, pass);
-    }
-    for (const item of pass.revocations.passwords) await this.#revokePassword(item, pass);
-  }
-
-  /** Whether no administrator could log in without this password. Its own user may still do so by OIDC. */
-  #isLastPassword({ user }: PasswordItem): boolean {
-    return !this.#identification.byOidc(user) && this.#auth.hasRole(user, ROOT) &&
-      !hasOtherAdministrator(this.#auth, user, this.#identification);
-  }
-
-  /** Sets an empty hash, which matches no password. That also ends the user's tokens. */
-  async #revokePassword(item: PasswordItem, { changes, problems, failed }: Pass): Promise<void> {
-    const { user: name } = item;
-    if (!hasPassword(this.#auth, name)) return;
-    if (this.#isLastPassword(item)) {
-      problems.push(`user ${name} keeps its password, ${LAST_ADMINISTRATOR}`);
-      failed.push(item);
-      return;
-    }
-    await this.#propose(RaftOperation.AUTH_USER_CHANGE_PASSWORD, AuthUserChangePasswordRequestSchema, { name });
-    changes.push(`revoked the password of user ${name}`);
-  }
-
-  #isLastWayIn(grant: Grant): boolean {
-    return grant.kind === "membership" && grant.role === ROOT &&
-      !hasOtherAdministrator(this.#auth, grant.user, this.#identification);
-  }
-
-  #gainsRole({ name: user, roles }: DeclaredUser, { isDue }: Pass): boolean {
-    return roles.some((role) => !this.#auth.hasRole(user, role) && isDue({ kind: "membership", user, role }));
-  }
-
-  async #revoke(grant: Grant, { changes, problems, failed }: Pass): Promise<void> {
-    const { role } = grant;
-    if (grant.kind === "permission") {
-      const isHeld = this.#auth.permissions(role)?.some((held) => rangeId(held) === rangeId(grant));
-      if (isHeld && await this.#revokePermission(role, grant)) {
-        changes.push(`revoked access to ${rangeText(grant)} from role ${role}`);
-      }
-      return;
-    }
-    const { user: name } = grant;
-    if (!this.#auth.hasRole(name, role)) return;
-    if (this.#isLastWayIn(grant)) {
-      problems.push(`user ${name} keeps role root, ${LAST_ADMINISTRATOR}`);
-      failed.push(grant);
-      return;
-    }
-    if (await this.#propose(RaftOperation.AUTH_USER_REVOKE_ROLE, AuthUserRevokeRoleRequestSchema, { name, role })) {
-      changes.push(`revoked role ${role} from user ${name}`);
-    }
-  }
-
-  #revokePermission(role: string, { key, rangeEnd }: Permission): Promise<boolean> {
-    const revoke = { role, key, rangeEnd };
-    return this.#propose(RaftOperation.AUTH_ROLE_REVOKE_PERMISSION, AuthRoleRevokePermissionRequestSchema, revoke);
-  }
-
-  async #applyRole(role: DeclaredRole, { changes, isDue }: Pass): Promise<void> {
-    const { name } = role;
-    const due = roleItems(role).filter(isDue);
-    if (due.length === 0) return;
-    const held = (): readonly Permission[] => this.#auth.permissions(name) ?? [];
-    const isMissing = this.#auth.permissions(name) === undefined;
-    if (isMissing && await this.#propose(RaftOperation.AUTH_ROLE_ADD, AuthRoleAddRequestSchema, { name })) {
-      changes.push(`added role ${name}`);
-    }
-    if (name === ROOT) return;
-    const heldByRange = Map.groupBy(held(), rangeId);
-    for (const permission of due.filter((item) => item.kind === "permission")) {
-      const { type, key, rangeEnd } = permission;
-      const types = heldByRange.get(rangeId(permission))?.map((other) => other.type) ?? [];
-      const isCovered = (other: number): boolean => other === type || type === PermissionType.READWRITE;
-      if (types.includes(type) && types.every(isCovered)) continue;
-      // Revoke first, because etcd may add the grant beside the old one instead of replacing it.
-      if (types.length > 0 && failsToReduce(held(), permission)) await this.#revokePermission(name, permission);
-      const grant = { name, perm: { permType: type, key, rangeEnd } };
-      await this.#propose(RaftOperation.AUTH_ROLE_GRANT_PERMISSION, AuthRoleGrantPermissionRequestSchema, grant);
-      changes.push(`granted role ${name} access to ${rangeText(permission)}`);
-    }
-  }
-
-  async #applyUser(user: DeclaredUser, pass: Pass): Promise<void> {
-    const stored = this.#auth.user(user.name);
-    // A user that was deleted stays deleted, unless its declaration has gained something.
-    if (stored === undefined && !userItems(user).some(pass.isDue)) return;
-    if (user.password !== undefined && stored?.options?.noPassword === true) {
-      pass.problems.push(`user ${user.name} was added with --no-password and cannot get one: delete the user first`);
-      pass.failed.push(...userItems(user));
-    } else {
-      await this.#applyAccount(user, pass);
-    }
-    await this.#applyGrants(user, pass);
-  }
-
-  /**
-   * A user without a password gets an empty hash, which matches no password, rather than etcd's `no_password` option:
-   * that option can never be changed, and root cannot be deleted and added again.
-   */
-  async #applyAccount({ name, password }: DeclaredUser, { changes, isDue }: Pass): Promise<void> {
-    const storedHash = (): string => this.#storedHash(name);
-    const before = storedHash();
-    // A password that a member with newer declarations has revoked stays revoked. Root's is never revoked.
-    const isRevoked = name !== ROOT && this.#auth.user(name)?.password.length === 0;
-    if (isRevoked && !isDue({ kind: "password", user: name })) return;
-    let hashedPassword = password === undefined ? "" : await this.#hash(name, password);
-    if (this.#auth.user(name) === undefined) {
-      if (await this.#propose(RaftOperation.AUTH_USER_ADD, AuthUserAddRequestSchema, { name, hashedPassword })) {
-        changes.push(`added user ${name}`);
-        return;
-      }
-    }
-    if (password === undefined) return;
-    // Hash again if another member has set a password meanwhile: it is most likely the same one with another salt.
-    if (storedHash() !== before) hashedPassword = await this.#hash(name, password);
-    if (hashedPassword === storedHash()) return;
-    const change = { name, hashedPassword };
-    await this.#propose(RaftOperation.AUTH_USER_CHANGE_PASSWORD, AuthUserChangePasswordRequestSchema, change);
-    changes.push(`changed the password of user ${name}`);
-  }
-
-  async #applyGrants({ name, roles }: DeclaredUser, { changes, problems, failed, isDue }: Pass): Promise<void> {
-    const held = new Set(this.#auth.user(name)?.roles);
-    for (const role of roles) {
-      const item: Item = { kind: "membership", user: name, role };
-      if (held.has(role) || !isDue(item)) continue;
-      if (role !== ROOT && this.#auth.permissions(role) === undefined) {
-        problems.push(`user ${name} cannot get role ${role}, which does not exist`);
-        failed.push(item);
-        continue;
-      }
-      await this.#propose(RaftOperation.AUTH_USER_GRANT_ROLE, AuthUserGrantRoleRequestSchema, { user: name, role });
-      changes.push(`granted user ${name} role ${role}`);
-    }
-  }
-
-  #storedHash(name: string): string {
-    return btoa(latin1(this.#auth.user(name)?.password ?? EMPTY_BYTES));
-  }
-
-  /** Returns the stored hash if it matches the password, and otherwise a new hash. */
-  async #hash(name: string, password: string): Promise<string> {
-    this.#outdated?.throwIfAborted();
-    const known = this.#hashes.get(name);
-    if (known?.password === password && known.hashed === this.#storedHash(name)) return known.hashed;
-    const result = await this.#member.facade.logins.hash(password, name);
-    if (typeof result === "string") throw new Error(result);
-    this.#hashes.set(name, { password, hashed: result.hashed });
-    return result.hashed;
-  }
-
-  /** Proposes one change. Resolves to false if another member has already made it. */
-  #propose<Schema extends DescMessage>(
-    operation: number,
-    schema: Schema,
-    request: MessageInitShape<Schema>,
-  ): Promise<boolean> {
-    return new Promise((resolve, reject) => {
-      this.#outdated?.throwIfAborted();
-      const body = toBinary(schema, create(schema, request));
-      const { facade } = this.#member;
-      facade.propose(facade.ownCaller, operation, body, (outcome, failure) => {
-        const error = failure ?? outcome?.error;
-        if (error === undefined || ALREADY_DONE.includes(error)) resolve(error === undefined);
-        else reject(new Error(error));
-      });
-    });
-  }
-}
-
-function isSame({ password, roles }: DeclaredUser, other: DeclaredUser | undefined): boolean {
-  return other !== undefined && other.password === password && JSON.stringify(other.roles) === JSON.stringify(roles);
 }

@@ -10,6 +10,8 @@ export interface Identification {
   readonly byCertificate: boolean;
   /** Whether an OIDC token can map to this user. */
   readonly byOidc: (user: string) => boolean;
+  /** Whether this user stands for one OIDC person, whose groups are ignored while it exists. */
+  readonly isPerson: (user: string) => boolean;
 }
 
 export interface Revocations {
@@ -19,6 +21,8 @@ export interface Revocations {
   readonly early: readonly Grant[];
   /** These come after the new grants, so that a client whose role or prefix is replaced is never refused. */
   readonly late: readonly Grant[];
+  /** These users are deleted instead of losing their roles, because a user without roles blocks its person. */
+  readonly people: ReadonlySet<string>;
 }
 
 /** Returns the ledger's grants and passwords that are to be revoked, in the same order on every member. */
@@ -58,7 +62,7 @@ export function hasPassword(auth: AuthStore, user: string): boolean {
   return (auth.user(user)?.password.length ?? 0) > 0;
 }
 
-export function planRevocations(ledger: Ledger, declared: Declarations): Revocations {
+export function planRevocations(auth: AuthStore, ledger: Ledger, declared: Declarations): Revocations {
   const added = [...itemsOf(declared)].flatMap(([id, item]) => ledger.applied.has(id) ? [] : item);
   const widened = new Set(added.filter((item) => item.kind === "permission").map(({ role }) => role));
   const joined = new Set(added.filter((item) => item.kind === "membership").map(({ role }) => role));
@@ -67,7 +71,18 @@ export function planRevocations(ledger: Ledger, declared: Declarations): Revocat
     dropped.filter((item) => item.kind !== "password"),
     ({ kind, role }) => (kind === "permission" ? joined : widened).has(role) ? "early" : "late",
   );
-  return { passwords: dropped.filter((item) => item.kind === "password"), early, late };
+  const passwords = dropped.filter((item) => item.kind === "password");
+  return { passwords, early, late, people: departedPeople(auth, ledger, declared) };
+}
+
+/** Returns the OIDC persons who have left the file, if it created their users and gave them all that they have. */
+function departedPeople(auth: AuthStore, { created, unsettled }: Ledger, declared: Declarations): Set<string> {
+  const items = itemsOf(declared);
+  const departed = [...created].flatMap(([id, item]) => item.kind === "user" && !items.has(id) ? item.user : []);
+  return new Set(departed.filter((user) =>
+    !hasPassword(auth, user) &&
+    auth.user(user)?.roles.every((role) => unsettled.has(itemId({ kind: "membership", user, role })))
+  ));
 }
 
 /** Whether an administrator other than `user` can log in. The owner of the CA can always issue root's certificate. */

@@ -1,10 +1,7 @@
 /**
- * `member/users-applied`: the member's ledger of the users file, as one line of JSON (frozen). etcd ignores the file. A
- * restore writes a new `member` directory without it, because its data may lack what the ledger lists. `recover` keeps
- * all that the member has applied, so it carries the ledger over.
- *
- * The ledger counts only for the cluster and the path of the users file that it names. Another file, such as the one
- * that rescues a root password, is not the next version of this one.
+ * `member/users-applied`: the ledger of the users file as 0.11.0 keeps it, in one line of JSON (frozen). An upgraded
+ * member moves it into the cluster's record. It then keeps writing the file for a return to 0.11.0, but marks it with
+ * `isCopy`, and never acts on it again. 0.11.0 drops that mark when it writes the file.
  */
 
 import * as v from "valibot";
@@ -13,7 +10,7 @@ import { parseObject } from "../../base/text/json_text.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
-import { byId, EMPTY_LEDGER, type Item, type Ledger, type LedgerStore } from "../../member/mod.ts";
+import { byId, EMPTY_LEDGER, type Item, type Ledger, type LocalLedger } from "../../member/mod.ts";
 import { Type as PermissionType } from "../../gen/fields/authpb.ts";
 
 const Bytes = v.pipe(v.string(), v.regex(/^(?:[0-9a-f]{2})*$/), v.transform((text) => Uint8Array.fromHex(text)));
@@ -30,7 +27,7 @@ const ItemList = v.array(v.variant("kind", [
     rangeEnd: Bytes,
   }),
 ]));
-const FileSchema = v.object({ clusterId: v.string(), usersFile: v.string(), applied: ItemList, unsettled: ItemList });
+const FileSchema = v.object({ applied: ItemList, unsettled: ItemList, isCopy: v.optional(v.boolean()) });
 
 export interface LedgerFileParts {
   readonly disk: Disk;
@@ -42,9 +39,9 @@ export interface LedgerFileParts {
 }
 
 /** All methods reject with DiskError. */
-export class LedgerFile implements LedgerStore {
+export class LedgerFile implements LocalLedger {
   readonly #parts: LedgerFileParts;
-  #ledger: Ledger | undefined;
+  earlier: Ledger | undefined;
   /** The content of the file, or undefined if a failed write has left it unknown. */
   #text: string | undefined;
 
@@ -53,40 +50,31 @@ export class LedgerFile implements LedgerStore {
   }
 
   static async open(parts: LedgerFileParts): Promise<LedgerFile> {
-    const { disk, log, path, clusterId, usersFile } = parts;
+    const { disk, log, path } = parts;
     const file = new LedgerFile(parts);
     const bytes = await readSmallFile(disk, path);
     if (bytes === undefined) return file;
     file.#text = utf8Text(bytes);
     const { success, output } = v.safeParse(FileSchema, parseObject(file.#text));
-    if (success && output.clusterId === clusterId && output.usersFile === usersFile) {
-      file.#ledger = { applied: byId(output.applied), unsettled: byId(output.unsettled) };
-    } else {
-      const reason = success ? "it is of another users file or cluster" : "it is damaged";
-      log.warn("ignoring the record of the last applied users file; this start revokes nothing", { path, reason });
+    if (!success) {
+      log.warn("ignoring the damaged record of the users file on this member's disk", { path });
+    } else if (!output.isCopy) {
+      file.earlier = { ...EMPTY_LEDGER, applied: byId(output.applied), unsettled: byId(output.unsettled) };
     }
     return file;
-  }
-
-  get ledger(): Ledger {
-    return this.#ledger ?? EMPTY_LEDGER;
-  }
-
-  get hasRecord(): boolean {
-    return this.#ledger !== undefined;
   }
 
   async save(ledger: Ledger): Promise<void> {
     const { disk, path, clusterId, usersFile } = this.#parts;
     const applied = [...ledger.applied.values()].map(storedItem);
     const unsettled = [...ledger.unsettled.values()].map(storedItem);
-    const text = `${JSON.stringify({ clusterId, usersFile, applied, unsettled })}\n`;
+    const text = `${JSON.stringify({ clusterId, usersFile, applied, unsettled, isCopy: true })}\n`;
     if (text !== this.#text) {
       this.#text = undefined;
       await writeAtomically(disk, path, `${path}.tmp`, utf8(text));
     }
     this.#text = text;
-    this.#ledger = ledger;
+    this.earlier = undefined;
   }
 }
 

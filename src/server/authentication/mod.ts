@@ -7,7 +7,7 @@
  * 1. A member with a root credential serves no client of a new cluster before authentication is enabled.
  * 2. A cluster that has held a key gets authentication only by adopting `--secret-file`, and never after it was
  *    disabled.
- * 3. An invalid file changes nothing. Nor does one that seems half-saved.
+ * 3. An invalid file changes nothing. Nor does one that seems half-saved, and a rescue file revokes nothing.
  * 4. Only the settings and the replicated state decide whether a member may serve without authentication.
  *
  * Read: text_files, users_format, users_worker, users_file, ledger_file, users_review, root_credential,

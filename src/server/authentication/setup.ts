@@ -1,16 +1,16 @@
-import { dirname, resolve } from "node:path";
+import { resolve } from "node:path";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { hasCleartextClients, idText } from "../../cluster/membership/mod.ts";
 import type { Config, Environment } from "../../config/mod.ts";
 import type { Disk } from "../../io/disk.ts";
+import { systemCrypto } from "../../io/system/mod.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import {
   type Declarations,
-  droppedGrants,
-  EMPTY_LEDGER,
+  type Item,
   LEDGER_PATH,
-  type LedgerStore,
+  type LocalLedger,
   type Member,
   type Protection,
   Provisioner,
@@ -31,8 +31,14 @@ const REVOCATION_DELAY_MS = 10_000;
 const RETRY_MS = 100;
 const WARNING_INTERVAL_MS = 30_000;
 
-const NOTHING: Declarations = { roles: [], users: [] };
-const NO_LEDGER: LedgerStore = { ledger: EMPTY_LEDGER, hasRecord: false, save: () => Promise.resolve() };
+const RESCUE_NOTICE = "the file only rescues an administrator, so it revokes nothing. Remove it once you can log in. " +
+  'To revoke all that it lacks, add "roles: []"';
+
+interface PassInput {
+  readonly declared: Declarations;
+  readonly recorded: object;
+  readonly isBehind: boolean;
+}
 
 export interface AuthenticationParts {
   readonly tasks: TaskGroup;
@@ -50,16 +56,16 @@ export class AuthenticationSetup {
   readonly #review: UsersReview;
   /** This is set once `start` has finished. */
   #provisioner: Provisioner | undefined;
-  #store = NO_LEDGER;
   #lastRead: FileDeclarations | undefined;
   /** Since when every poll has read `#lastRead`. Undefined before the first poll, and after one that has failed. */
   #unchangedSinceMs: number | undefined;
-  #applied: Declarations | undefined;
+  /** What the last complete pass began with. Another one is due once any of that has changed. */
+  #passed: PassInput | undefined;
   /** Aborts the current attempt to apply the users file, when the file changes or cannot be read. */
   #pass: AbortController | undefined;
   /** The current error message of each stage, or "" if the stage last succeeded. */
   readonly #errors = { read: "", apply: "" };
-  #isPartlyApplied = false;
+  #problems: readonly string[] = [];
 
   private constructor(parts: AuthenticationParts, file?: UsersFile, openLedgerFile?: typeof LedgerFile.open) {
     this.#openLedgerFile = openLedgerFile;
@@ -94,11 +100,15 @@ export class AuthenticationSetup {
   async start(member: Member): Promise<void> {
     const { log, config, environment } = this.#parts;
     if (!member.facade.access.isEnabled) refuse(openAddressProblem(config, environment));
-    this.#store = await this.#openLedger(member);
-    const provisioner = new Provisioner(member, this.#store, {
-      byCertificate: this.#hasSecret || Boolean(config.clientSecurity?.requiresCertificate),
-      byOidc: (user) => config.provider !== undefined && isProviderName(user, config.provider),
-    });
+    const { provider, clientSecurity } = config;
+    const byOidc = (user: string): boolean => provider !== undefined && isProviderName(user, provider);
+    const identification = {
+      byCertificate: this.#hasSecret || Boolean(clientSecurity?.requiresCertificate),
+      byOidc,
+      isPerson: (user: string) => byOidc(user) && user.startsWith(provider!.usernamePrefix),
+    };
+    const local = await this.#openLedger(member);
+    const provisioner = new Provisioner({ member, crypto: systemCrypto, identification, local });
     // Only a new cluster needs a valid users file. A typing error must not keep another down after a power failure.
     if (provisioner.isClusterNew) this.#lastRead = this.#file?.read();
     if (provisioner.isClusterNew && requiresAuthentication(environment)) this.checkFounding();
@@ -123,7 +133,7 @@ export class AuthenticationSetup {
       });
     }
     this.#provisioner = provisioner;
-    if (this.#file !== undefined) this.#parts.tasks.run(() => this.#poll(this.#file!, provisioner));
+    this.#parts.tasks.run(() => this.#file ? this.#poll(this.#file, provisioner) : this.#withdraw(provisioner));
   }
 
   /** The warnings about access that the settings may not mean. */
@@ -134,13 +144,14 @@ export class AuthenticationSetup {
     const isMissing = isOpenByMistake && provisioner?.wasEverEnabled === false;
     return [
       ...isMissing ? [condition("AUTHENTICATION_MISSING", { reason: this.#whyDisabled(provisioner) })] : [],
+      ...this.#passed?.isBehind ? [condition("USERS_FILE_DIFFERS", {})] : [],
       ...this.#review.conditions,
     ];
   }
 
   /** Whether the users file, or a part of it, currently cannot be applied. Undefined without such a file. */
   get isFileFailing(): boolean | undefined {
-    return this.#file && (this.#errors.read !== "" || this.#errors.apply !== "" || this.#isPartlyApplied);
+    return this.#file && (this.#errors.read !== "" || this.#errors.apply !== "" || this.#problems.length > 0);
   }
 
   /** Whether `--secret-file` is set, in which case root is identified by a certificate. */
@@ -177,24 +188,16 @@ export class AuthenticationSetup {
     return "no root credential is set (--secret-file or ETCD_ROOT_PASSWORD)";
   }
 
-  /** A start without a users file removes the ledger, so that a file given later is not taken for the next version. */
-  async #openLedger(member: Member): Promise<LedgerStore> {
+  #openLedger(member: Member): Promise<LocalLedger> | undefined {
     const { disk, log, config: { dataDir, authUsersFile } } = this.#parts;
     const path = `${dataDir}/${LEDGER_PATH}`;
-    if (this.#openLedgerFile !== undefined) {
-      return this.#openLedgerFile({
-        disk,
-        log,
-        path,
-        clusterId: idText(member.clusterId),
-        usersFile: resolve(authUsersFile),
-      });
-    }
-    if (await disk.stat(path) !== undefined) {
-      await disk.remove(path);
-      await disk.syncDirectory(dirname(path));
-    }
-    return NO_LEDGER;
+    return this.#openLedgerFile?.({
+      disk,
+      log,
+      path,
+      clusterId: idText(member.clusterId),
+      usersFile: resolve(authUsersFile),
+    });
   }
 
   /** Enables authentication. It retries without limit, because the alternative would be to serve without protection. */
@@ -205,9 +208,8 @@ export class AuthenticationSetup {
     while (!provisioner.wasEverEnabled) {
       tasks.throwIfStopped();
       try {
-        const report = await provisioner.enableOnce(this.#lastRead ?? NOTHING, password);
-        // Do not log problems yet. The first poll checks the users file again, and logs them.
-        this.#report({ ...report, problems: [] });
+        // The first poll checks the users file again, and logs any problems.
+        this.#report({ changes: await provisioner.enableOnce(this.#lastRead, password), problems: [] });
       } catch (error) {
         if (tasks.monotonicMs() >= warningDueMs) {
           warningDueMs = tasks.monotonicMs() + WARNING_INTERVAL_MS;
@@ -224,25 +226,50 @@ export class AuthenticationSetup {
       const previous = this.#lastRead;
       const declared = this.#lastRead = await file.readInSteps(() => tasks.sleep(0));
       if (declared !== previous || this.#unchangedSinceMs === undefined) this.#unchangedSinceMs = tasks.monotonicMs();
-      const isDue = declared !== this.#applied &&
-        this.#isSavedWhole(declared, tasks.monotonicMs() - this.#unchangedSinceMs);
       this.#errors.read = "";
+      const unchangedMs = tasks.monotonicMs() - this.#unchangedSinceMs;
       if (declared !== previous) this.#pass?.abort();
-      else if (isDue && this.#pass === undefined) void this.#apply(declared, provisioner);
+      else if (this.#pass === undefined) void this.#applyIfDue(declared, unchangedMs, provisioner);
     } catch (error) {
       this.#unchangedSinceMs = undefined;
       this.#pass?.abort();
       this.#fail("read", error as Error);
     }
-    if (this.#lastRead !== undefined) this.#review.update(this.#lastRead, this.#store.ledger, provisioner);
+    if (this.#lastRead !== undefined) this.#review.update(this.#lastRead, provisioner);
     tasks.after(POLL_MS, () => void this.#poll(file, provisioner));
   }
 
+  async #withdraw(provisioner: Provisioner): Promise<void> {
+    const { tasks } = this.#parts;
+    await provisioner.withdraw().catch(() => tasks.after(POLL_MS, () => void this.#withdraw(provisioner)));
+  }
+
+  async #applyIfDue(declared: FileDeclarations, unchangedMs: number, provisioner: Provisioner): Promise<void> {
+    const input: PassInput = { declared, recorded: provisioner.recorded, isBehind: provisioner.isBehind(declared) };
+    const last = this.#passed;
+    if (last?.declared === declared && last.recorded === input.recorded && last.isBehind === input.isBehind) return;
+    const { signal } = this.#pass = new AbortController();
+    try {
+      const dropped = await provisioner.prepare(declared);
+      if (dropped.length > 0 && isRescue(declared)) {
+        const { changes, problems } = await provisioner.grantUnrecorded(declared);
+        this.#report({ changes, problems: [...problems, RESCUE_NOTICE] });
+        this.#passed = input;
+      } else if (this.#isSavedWhole(declared, dropped, unchangedMs)) {
+        this.#report(await provisioner.apply(declared, signal));
+        if (!signal.aborted) this.#passed = input;
+      }
+      this.#errors.apply = "";
+    } catch (error) {
+      this.#fail("apply", error as Error);
+    }
+    this.#pass = undefined;
+  }
+
   /** Whether the file can be trusted to mean its revocations. Throws if it has lost a whole list. */
-  #isSavedWhole(declared: FileDeclarations, unchangedMs: number): boolean {
-    const dropped = droppedGrants(this.#store.ledger, declared);
+  #isSavedWhole({ absentLists }: FileDeclarations, dropped: readonly Item[], unchangedMs: number): boolean {
     const shortened = new Set(dropped.map(({ kind }) => kind === "permission" ? "roles" : "users"));
-    const lost = declared.absentLists.filter((name) => shortened.has(name));
+    const lost = absentLists.filter((name) => shortened.has(name));
     if (lost.length > 0) {
       throw new Error(
         `--auth-users-file ${this.#parts.config.authUsersFile} seems half-saved: it no longer lists ${
@@ -252,18 +279,6 @@ export class AuthenticationSetup {
       );
     }
     return dropped.length === 0 || unchangedMs >= REVOCATION_DELAY_MS;
-  }
-
-  async #apply(declared: Declarations, provisioner: Provisioner): Promise<void> {
-    const { signal } = this.#pass = new AbortController();
-    try {
-      this.#report(await provisioner.apply(declared, signal));
-      if (!signal.aborted) this.#applied = declared;
-      this.#errors.apply = "";
-    } catch (error) {
-      this.#fail("apply", error as Error);
-    }
-    this.#pass = undefined;
   }
 
   #fail(stage: "read" | "apply", error: Error): void {
@@ -277,9 +292,16 @@ export class AuthenticationSetup {
   #report({ changes, problems }: ProvisioningReport): void {
     const { log } = this.#parts;
     if (changes.length > 0) log.info("provisioned users and roles", { changes });
-    this.#isPartlyApplied = problems.length > 0;
-    if (this.#isPartlyApplied) log.error("cannot apply a part of --auth-users-file", { problems });
+    const isNew = problems.some((problem) => !this.#problems.includes(problem));
+    if (isNew) log.error("cannot apply a part of --auth-users-file", { problems });
+    this.#problems = problems;
   }
+}
+
+/** Whether the file has no roles, and declares only one administrator with a password. */
+function isRescue({ users: [user, ...others], absentLists }: FileDeclarations): boolean {
+  if (!absentLists.includes("roles") || user?.password === undefined || others.length > 0) return false;
+  return user.name === "root" || user.roles.includes("root");
 }
 
 function refuse(problem: string | undefined): void {

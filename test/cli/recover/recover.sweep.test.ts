@@ -136,30 +136,21 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
   expect(JSON.parse(status.out).revision).toBe(raised);
 });
 
-/** Opens the member's record of its users file, as its next start would. */
-async function openLedger(clusterId?: string): Promise<LedgerFile> {
-  clusterId ??= (await IncarnationFile.open(systemDisk, data)).record.history.clusterId;
+test("the record of the users file that 0.11.0 has left is carried over, so that revocations hold", async () => {
+  await makeMember();
   const path = join(data, "member/users-applied");
-  return await LedgerFile.open({ disk: systemDisk, log: silentLogger, path, clusterId, usersFile: "/users.yaml" });
-}
-
-const LEDGER = {
-  applied: byId([{ kind: "user", user: "ann" }]),
-  unsettled: byId([{ kind: "membership", user: "bob", role: "app" }]),
-};
-
-test("the record of the users file is carried over, so that revocations hold", async () => {
-  await makeMember();
-  await (await openLedger()).save(LEDGER);
+  const { clusterId } = (await IncarnationFile.open(systemDisk, data)).record.history;
+  const user = { kind: "user", user: "ann" } as const;
+  writeFileSync(path, JSON.stringify({ clusterId, usersFile: "/users.yaml", applied: [user], unsettled: [] }));
   expect((await recover(["--yes"])).code).toBe(0);
-  expect((await openLedger()).ledger).toEqual(LEDGER);
-});
-
-test("another cluster's record of the users file is not adopted", async () => {
-  await makeMember();
-  await (await openLedger("abc")).save(LEDGER);
-  expect((await recover(["--yes"])).code).toBe(0);
-  expect((await openLedger()).hasRecord).toBe(false);
+  const file = await LedgerFile.open({
+    disk: systemDisk,
+    log: silentLogger,
+    path,
+    clusterId,
+    usersFile: "/users.yaml",
+  });
+  expect(file.earlier?.applied).toEqual(byId([user]));
 });
 
 test("a second run says that the first was done, also with an archive that lacks the new cluster", async () => {

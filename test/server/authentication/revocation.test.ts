@@ -4,8 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
-import { writeAtomically } from "../../../src/io/atomic_file.ts";
+import { readSmallFile, writeAtomically } from "../../../src/io/atomic_file.ts";
 import { TaskGroup } from "../../../src/io/tasks.ts";
+import { type Member, USERS_RECORD_ROLE } from "../../../src/member/mod.ts";
 import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 import { plainPasswords } from "../../harness/passwords.ts";
@@ -38,8 +39,13 @@ function keysOf({ member: { keyspace: { auth } } }: TestMember, user = "ann"): s
   return [...new Set(permissions.map(({ key }) => utf8Text(key)))].sort();
 }
 
-/** One member's copy of the file, with its own record. Several share a server, which stands for the replicated state. */
+/** The members of the current test's cluster. */
+const members = new Set<Copy>();
+let lastId = 0n;
+
+/** A member with its copy of the file. Several share a server, which stands for the replicated state. */
 class Copy {
+  readonly id = ++lastId;
   readonly log = new RecordingLog();
   readonly #name: string;
   server: TestMember;
@@ -53,6 +59,7 @@ class Copy {
 
   static async start(server: TestMember, name: string, text: string, settings: object = {}): Promise<Copy> {
     const copy = new Copy(server, name);
+    members.add(copy);
     copy.write(text);
     await copy.restart(settings);
     return copy;
@@ -75,8 +82,58 @@ class Copy {
     this.#tasks?.stop();
   }
 
+  remove(): void {
+    this.stop();
+    members.delete(this);
+  }
+
+  async readLocalLedger(): Promise<Record<string, unknown>> {
+    const { clock, disk } = this.server;
+    return JSON.parse(utf8Text((await clock.run(readSmallFile(disk, `${this.#name}/member/users-applied`)))!));
+  }
+
+  async writeLocalLedger(text: string): Promise<void> {
+    const { clock, disk } = this.server;
+    const folder = `${this.#name}/member`;
+    await clock.run(disk.makeDirectory(folder));
+    await clock.run(writeAtomically(disk, `${folder}/users-applied`, `${folder}/t`, utf8(text)));
+  }
+
+  /** Starts on the disk of a member of 0.11.0 that has applied `annWith(...keys)`. */
+  async upgrade(keys: string[], text = annWith(...keys)): Promise<Copy> {
+    const applied = [
+      { kind: "role", role: "app" },
+      ...keys.map((key) => ({ kind: "permission", role: "app", type: 0, key: utf8(key).toHex(), rangeEnd: "" })),
+      ...[["root", "root"], ["ann", "app"]].flatMap(([user, role]) => [
+        { kind: "user", user },
+        { kind: "membership", user, role },
+      ]),
+      { kind: "password", user: "root" },
+    ];
+    this.stop();
+    members.add(this);
+    await this.writeLocalLedger(JSON.stringify({ clusterId: "1", usersFile: "/users.yaml", applied, unsettled: [] }));
+    this.write(text);
+    await this.restart();
+    return this;
+  }
+
+  get #member(): Member {
+    const { member } = this.server;
+    const { clusterId, keyspace, facade, impairments, conditions } = member;
+    const isConnected = (id: bigint) => [...members].some((copy) => copy.id === id && !copy.#tasks?.isStopped);
+    return {
+      ...{ id: this.id, clusterId, keyspace, facade, impairments, conditions },
+      get members() {
+        return [...members].map(({ id }) => ({ id, clientUrls: [] }));
+      },
+      ledgerExchange: { serve() {}, collect: () => Promise.resolve(new Set()), isConnected },
+      linearizableRead: member.linearizableRead.bind(member),
+    } as unknown as Member;
+  }
+
   async restart(settings: object = {}): Promise<void> {
-    const { clock, disk, member } = this.server;
+    const { clock, disk } = this.server;
     this.stop();
     const tasks = this.#tasks = new TaskGroup(clock);
     const config = {
@@ -90,14 +147,15 @@ class Copy {
     };
     await clock.run(disk.makeDirectory(`${this.#name}/member`));
     this.setup = await AuthenticationSetup.open({ tasks, log: this.log, disk, environment: {}, config });
-    await clock.run(this.setup.start(member));
+    await clock.run(this.setup.start(this.#member));
     await clock.advance(SETTLED_MS);
   }
 }
 
-/** Starts a member whose record is in its real data directory. */
+/** Starts the first member of a new cluster. */
 async function startWith(text: string, settings: object = {}): Promise<[TestMember, Copy]> {
   const server = await TestMember.start();
+  members.clear();
   return [server, await Copy.start(server, "data", text, settings)];
 }
 
@@ -105,13 +163,14 @@ test("a removed permission, role, membership and user lose their access, and res
   const whole = fileOf({ app: ["a", "b"], pay: ["p"] }, { ann: ["app", "pay"], bob: ["app", "root"], eve: ["app"] });
   const [server, copy] = await startWith(whole);
   const { auth } = server.member.keyspace;
-  const { authUsers, authRoles } = auth.records();
+  const state = () => [auth.records().authUsers, auth.permissions("app"), auth.permissions("pay")];
+  const before = state();
   await copy.edit(fileOf({ app: ["a"] }, { ann: ["app"], bob: ["app"] }));
   expect(["ann", "bob", "eve"].map((user) => keysOf(server, user))).toEqual([["a"], ["a"], []]);
   expect([auth.holdersOf("root"), auth.permissions("pay"), auth.userNames().length]).toEqual([["root"], [], 4]);
   expect([copy.codes, copy.log.with("does not declare")]).toEqual([[], []]);
   await copy.edit(whole);
-  expect(auth.records()).toMatchObject({ authUsers, authRoles });
+  expect(state()).toEqual(before);
 });
 
 test("what was granted, revoked or deleted by hand stays so, with a warning", async () => {
@@ -137,45 +196,234 @@ test("a member with an older copy grants nothing again, at a restart or on its w
   const second = await Copy.start(server, "second", annWith("a", "b"));
   await first.edit(annWith("a", "c"));
   await second.restart();
-  expect(keysOf(server)).toEqual(["a", "c"]);
+  expect([keysOf(server), second.codes]).toEqual([["a", "c"], ["USERS_FILE_DIFFERS"]]);
   await second.edit(annWith("a", "b", "c"));
   expect(keysOf(server)).toEqual(["a", "c"]);
   await second.edit(annWith("a", "c"));
   expect([keysOf(server), first.codes, second.codes]).toEqual([["a", "c"], [], []]);
 });
 
-test("a member that was down while the file changed twice revokes what only it has granted", async () => {
+test("an edit applies while the only member with the current version is down", async () => {
   const [server, first] = await startWith(annWith("a"));
   const second = await Copy.start(server, "second", annWith("a"));
   await second.edit(annWith("a", "b"));
   second.stop();
-  await first.edit(annWith("c"));
   await first.edit(annWith("a", "d"));
-  expect([keysOf(server), first.codes]).toEqual([["a", "b", "d"], ["GRANTS_UNDECLARED"]]);
-  second.write(annWith("a", "d"));
+  expect([keysOf(server), first.codes]).toEqual([["a", "d"], []]);
   await second.restart();
-  expect([keysOf(server), first.codes, second.codes]).toEqual([["a", "d"], [], []]);
+  expect([keysOf(server), second.codes]).toEqual([["a", "d"], ["USERS_FILE_DIFFERS"]]);
 });
 
-test("without the record of this file, nothing is revoked", async () => {
-  const losses: ((copy: Copy) => Promise<unknown>)[] = [
-    (copy) => copy.restart({ authUsersFile: "" }),
-    (copy) => copy.restart({ authUsersFile: join(directory, "rescue") }),
-    ({ server }) => server.clock.run(server.disk.remove("data/member/users-applied")),
-    ({ server }) =>
-      server.clock.run(writeAtomically(server.disk, "data/member/users-applied", "data/member/t", utf8("{"))),
-  ];
-  writeFileSync(join(directory, "rescue"), JSON.stringify({ users: [ROOT] }));
-  for (const lose of losses) {
-    const [server, copy] = await startWith(annWith("a", "b"));
-    await lose(copy);
-    expect(copy.setup.isFileFailing).toBeFalsy();
-    copy.write(annWith("a", "c"));
-    await copy.restart();
-    expect([keysOf(server), copy.codes]).toEqual([["a", "b", "c"], ["GRANTS_UNDECLARED"]]);
-    await copy.edit(annWith("a"));
-    expect(keysOf(server)).toEqual(["a", "b"]);
-  }
+test("a member that passes through versions that the cluster has left repeats none of them", async () => {
+  const [server, first] = await startWith(annWith("a"));
+  const second = await Copy.start(server, "second", annWith("a"));
+  for (const keys of [["a", "b"], ["c"]]) await first.edit(annWith(...keys));
+  first.stop();
+  await second.edit(annWith("a", "b"));
+  expect(keysOf(server)).toEqual(["c"]);
+});
+
+test("an edit that comes with a new member revokes, and a new member with an older copy changes nothing", async () => {
+  const [server] = await startWith(annWith("a", "b"));
+  await Copy.start(server, "second", annWith("a", "c"));
+  expect(keysOf(server)).toEqual(["a", "c"]);
+  const third = await Copy.start(server, "third", annWith("a", "b"));
+  expect([keysOf(server), third.codes]).toEqual([["a", "c"], ["USERS_FILE_DIFFERS"]]);
+});
+
+test.each<[string, (copy: Copy) => unknown]>([
+  ["is removed", (copy) => copy.remove()],
+  ["starts without a file", (copy) => copy.restart({ authUsersFile: "" })],
+  ["gets it too", (copy) => copy.edit(annWith("a"))],
+])("an earlier version on a new member applies once the member with the current one %s", async (_, leave) => {
+  const [server, first] = await startWith(annWith("a"));
+  await first.edit(annWith("a", "b"));
+  const second = await Copy.start(server, "second", annWith("a"));
+  expect(keysOf(server)).toEqual(["a", "b"]);
+  await leave(first);
+  await server.clock.advance(SETTLED_MS);
+  expect([keysOf(server), second.codes]).toEqual([["a"], []]);
+});
+
+test("an earlier version applies at a start, although another member has the current one and is down", async () => {
+  const [server, first] = await startWith(annWith("a"));
+  await first.edit(annWith("a", "b"));
+  (await Copy.start(server, "second", annWith("a", "b"))).stop();
+  first.stop();
+  first.write(annWith("a"));
+  await first.restart();
+  expect(keysOf(server)).toEqual(["a"]);
+});
+
+test("members that get different edits at once end with one of them, whole", async () => {
+  const [server, first] = await startWith(annWith("a"));
+  const second = await Copy.start(server, "second", annWith("a"));
+  first.write(annWith("a", "b", "c"));
+  await second.edit(annWith("a", "d", "e"), 2 * SETTLED_MS);
+  const [winner, loser] = first.codes.length === 0 ? [["a", "b", "c"], second] : [["a", "d", "e"], first];
+  expect([keysOf(server), loser.codes]).toEqual([winner, ["USERS_FILE_DIFFERS"]]);
+});
+
+test("the record depends neither on the file's path nor on the member's disk", async () => {
+  writeFileSync(join(directory, "moved"), annWith("a", "c"));
+  const [server, copy] = await startWith(annWith("a", "b"));
+  await copy.restart({ authUsersFile: "" });
+  await copy.writeLocalLedger("{");
+  await copy.restart({ authUsersFile: join(directory, "moved") });
+  expect([keysOf(server), copy.codes]).toEqual([["a", "c"], []]);
+});
+
+test("restarts and comments write nothing, and the record raises no key revision", async () => {
+  const [server, copy] = await startWith(annWith("a"));
+  const { auth, store } = server.member.keyspace;
+  const { revision } = auth;
+  await copy.restart();
+  await copy.edit(`${annWith("a")} # again`);
+  expect([auth.revision, store.revision]).toEqual([revision, 1]);
+});
+
+test("a grant is revoked whatever characters its role and key have", async () => {
+  const odd = ["line\nbreak", '"\\', "12 é\u{1f600}", "\0"];
+  const [server, copy] = await startWith(fileOf({ "a\npp": [...odd, "a"] }, { ann: ["a\npp"] }));
+  expect(keysOf(server)).toHaveLength(5);
+  await copy.edit(fileOf({ "a\npp": ["a"] }, { ann: ["a\npp"] }));
+  expect([keysOf(server), copy.codes]).toEqual([["a"], []]);
+});
+
+test("once the record is deleted, what the file has granted counts as granted by hand", async () => {
+  const [server, copy] = await startWith(annWith("a", "b"));
+  copy.stop();
+  await server.call(Auth.method.roleDelete, { role: USERS_RECORD_ROLE }, await logIn(server, "root", "secret"));
+  copy.write(annWith("a"));
+  await copy.restart();
+  expect([keysOf(server), copy.codes]).toEqual([["a", "b"], ["GRANTS_UNDECLARED"]]);
+});
+
+test.each(["root", "admin"])("a rescue file for %s revokes nothing, and is not recorded", async (name) => {
+  const [server, copy] = await startWith(fileOf({ app: ["a"] }, { ann: ["app"] }));
+  writeFileSync(join(directory, "new-password"), "new");
+  await copy.edit(JSON.stringify({ users: [{ name, "password-file": "new-password", roles: ["root"] }] }), 60_000);
+  await server.call(Auth.method.userList, {}, await logIn(server, name, "new"));
+  expect([keysOf(server), copy.setup.isFileFailing]).toEqual([["a"], true]);
+  await copy.edit(annWith("b"));
+  expect([keysOf(server), server.member.keyspace.auth.hasRole(name, "root")]).toEqual([["b"], true]);
+});
+
+/** Returns a cluster without a record, in which ann may read `keys`. */
+async function startWithoutRecord(...keys: string[]): Promise<TestMember> {
+  const [server, copy] = await startWith(annWith(...keys));
+  copy.remove();
+  await server.call(Auth.method.roleDelete, { role: USERS_RECORD_ROLE }, await logIn(server, "root", "secret"));
+  return server;
+}
+
+test("an upgrade takes over the member's ledger, and keeps what was granted or revoked by hand", async () => {
+  const server = await startWithoutRecord("a", "left", "by-hand");
+  const copy = await new Copy(server, "old").upgrade(["a", "left", "revoked"], annWith("a", "revoked"));
+  expect(keysOf(server)).toEqual(["a", "by-hand"]);
+  copy.remove();
+  await Copy.start(server, "new", annWith("revoked"));
+  expect(keysOf(server)).toEqual(["by-hand"]);
+});
+
+test.each([[["a", "b"], ["a", "c"]], [["a", "c"], ["a", "b"]]])(
+  "upgrading members with the copies %j and %j changes nothing",
+  async (first, second) => {
+    const server = await startWithoutRecord("a", "c");
+    const copies = [await new Copy(server, "one").upgrade(first), await new Copy(server, "two").upgrade(second)];
+    for (const copy of copies) await copy.restart();
+    expect(keysOf(server)).toEqual(["a", "c"]);
+    for (const copy of copies) await copy.edit(annWith("a"));
+    expect(keysOf(server)).toEqual(["a"]);
+  },
+);
+
+test("a member leaves a current ledger for 0.11.0, and takes over what that release applies meanwhile", async () => {
+  const [server, copy] = await startWith(annWith("a", "b"));
+  await copy.edit(annWith("a", "b", "c"));
+  expect(await copy.readLocalLedger()).toMatchObject({
+    clusterId: server.member.clusterId.toString(16),
+    usersFile: join(directory, "data"),
+    applied: expect.arrayContaining([{ kind: "permission", role: "app", type: 0, key: "63", rangeEnd: "" }]),
+    unsettled: [],
+  });
+  // 0.11.0 has granted "d" and revoked "b", which an administrator has granted again.
+  copy.stop();
+  const grant = { name: "app", perm: permissionOf("r d") };
+  await server.call(Auth.method.roleGrantPermission, grant, await logIn(server, "root", "secret"));
+  await copy.upgrade(["a", "c", "d"]);
+  await copy.edit(annWith("a"));
+  expect(keysOf(server)).toEqual(["a", "b"]);
+});
+
+const OIDC = {
+  authOidcIssuer: "https://issuer",
+  provider: { usernamePrefix: "oidc:", groupsClaim: "groups", groupsPrefix: "oidc-group:" },
+};
+
+test("an OIDC person who leaves the file is deleted only if the file has created her and given her all roles", async () => {
+  const roles = { app: ["a"], other: ["o"] };
+  const [server, copy] = await startWith(fileOf(roles, {}), OIDC);
+  const root = await logIn(server, "root", "secret");
+  await server.call(Auth.method.userAdd, { name: "oidc:added", options: { noPassword: true } }, root);
+  const names = ["oidc:ann", "oidc:added", "oidc:blocked", "oidc:promoted", "oidc-group:ops", "service"];
+  await copy.edit(fileOf(roles, { ...Object.fromEntries(names.map((name) => [name, ["app"]])), "oidc:barred": [] }));
+  await server.call(Auth.method.userRevokeRole, { name: "oidc:blocked", role: "app" }, root);
+  await server.call(Auth.method.userGrantRole, { user: "oidc:promoted", role: "other" }, root);
+  const { auth } = server.member.keyspace;
+  const before = auth.userNames();
+  await copy.restart(OIDC);
+  await copy.edit(fileOf(roles, {}), 9000);
+  expect(auth.userNames()).toEqual(before);
+  await server.clock.advance(SETTLED_MS);
+  expect([auth.userNames(), auth.holdersOf("app")]).toEqual([before.filter((name) => name !== "oidc:ann"), []]);
+});
+
+test("an OIDC person who stays in the file without roles is blocked, and the last administrator stays", async () => {
+  const root = { root: ["root"] };
+  const [server, copy] = await startWith(
+    fileOf({ app: [] }, { ...root, "oidc:ann": ["app", "root"], "oidc:eve": ["app"] }, []),
+    OIDC,
+  );
+  await copy.edit(fileOf({ app: [] }, { ...root, "oidc:eve": [] }, []));
+  const { auth } = server.member.keyspace;
+  expect([auth.user("oidc:ann")?.roles, auth.user("oidc:eve")?.roles]).toEqual([["root"], []]);
+});
+
+const tenantsWith = (ranges: Record<string, object>): string =>
+  JSON.stringify({
+    roles: Object.entries(ranges).map(([name, range]) => ({ name, permissions: [{ access: "read", ...range }] })),
+    users: [ROOT, ...Object.keys(ranges).map((name) => ({ name, roles: [name] }))],
+  });
+const TENANTS = { red: { prefix: "/t/red/" }, blue: { prefix: "/t/blue/" } };
+
+test("a doubtful new prefix is held back and the rest applies, until key and range-end confirm it", async () => {
+  const [server, copy] = await startWith(tenantsWith(TENANTS));
+  await copy.edit(tenantsWith({ ...TENANTS, green: { prefix: "/t/" }, pink: { prefix: "/p/" } }));
+  expect([keysOf(server, "green"), keysOf(server, "pink"), copy.setup.isFileFailing]).toEqual([[], ["/p/"], true]);
+  expect(copy.setup.conditions).toMatchObject([{ text: expect.stringMatching(/role green .*\(not granted\)/) }]);
+  await copy.edit(tenantsWith({ ...TENANTS, green: { key: "/t/", "range-end": "/t0" } }));
+  expect([keysOf(server, "green"), copy.codes, copy.setup.isFileFailing]).toEqual([["/t/"], [], false]);
+});
+
+test("a prefix stays held back after the grants that raised the doubt are revoked", async () => {
+  const [server, copy] = await startWith(tenantsWith(TENANTS));
+  const slipped = tenantsWith({ red: { prefix: "/t/" }, blue: { prefix: "/t/" } });
+  await copy.edit(slipped);
+  await copy.restart();
+  await Copy.start(server, "second", slipped);
+  expect([keysOf(server, "red"), keysOf(server, "blue"), copy.codes]).toEqual([[], [], ["USERS_FILE_DOUBTFUL"]]);
+  await copy.edit(tenantsWith(TENANTS));
+  expect([keysOf(server, "red"), copy.codes]).toEqual([["/t/red/"], []]);
+});
+
+test("a doubtful prefix is held back on a new cluster too, but never if the role already has those keys", async () => {
+  const [server, copy] = await startWith(tenantsWith({ all: { prefix: "/" } }));
+  expect(keysOf(server, "all")).toEqual([]);
+  await copy.edit(tenantsWith({ all: { key: "\0", "range-end": "\0" } }));
+  await copy.edit(tenantsWith({ all: { prefix: "/" } }));
+  await copy.restart();
+  expect([keysOf(server, "all"), copy.setup.isFileFailing]).toEqual([["/"], false]);
 });
 
 test("a half-saved file changes nothing, and empty lists revoke everything but root's role", async () => {
@@ -250,7 +498,7 @@ test("a member with an older copy does not set a revoked password again", async 
   const older = await Copy.start(server, "older", WITH_PASSWORD);
   await copy.edit(WITHOUT_PASSWORD);
   await older.restart();
-  expect([await canLogIn(server, "ann"), older.codes]).toEqual([false, ["GRANTS_MISSING"]]);
+  expect([await canLogIn(server, "ann"), older.codes]).toEqual([false, ["USERS_FILE_DIFFERS"]]);
 });
 
 test("the last administrator who can log in keeps a dropped password, until there is another", async () => {
@@ -313,7 +561,7 @@ test("a revocation does not wait for the passwords that a restarted member check
 });
 
 test("after a power failure at any step of an edit, the earlier file undoes it", async () => {
-  for (let stepCount = 1; stepCount <= 4; stepCount++) {
+  for (let stepCount = 1; stepCount <= 9; stepCount++) {
     const [server, copy] = await startWith(annWith("a", "b"));
     const { auth } = server.member.keyspace;
     const revision = auth.revision + stepCount;

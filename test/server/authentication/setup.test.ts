@@ -4,13 +4,13 @@ import { TaskGroup } from "../../../src/io/tasks.ts";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { utf8 } from "../../../src/base/bytes.ts";
+import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { type Environment, makeConfig, parseArguments, Settings } from "../../../src/config/mod.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import type { Disk } from "../../../src/io/disk.ts";
 import type { PasswordHasher } from "../../../src/io/passwords.ts";
-import type { Member } from "../../../src/member/mod.ts";
+import { type Member, USERS_RECORD_ROLE } from "../../../src/member/mod.ts";
 import { protectionOf } from "../../../src/server/authentication/protection.ts";
 import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
 import { UsersFile } from "../../../src/server/authentication/users_file.ts";
@@ -103,39 +103,35 @@ test("after a power failure at any step, the next start completes the setup", as
   }
 });
 
-test("a member without a record grants only what its peers have not applied, and waits to learn that", async () => {
+test("without a record in the cluster, a member takes over what its peers have applied, and waits to learn that", async () => {
   const cluster = await SimulatedCluster.start(3, { passwords });
   await cluster.ready();
-  const settings = { ...SECRET, ...declare() };
-  const start = async (index: number) => {
+  const start = async (index: number, settings: object) => {
     const { running: member, disk } = cluster.machines[index];
     await cluster.wait(disk.makeDirectory("data/member"));
-    const { setup, tasks, started } = await begin({ member, clock: cluster.clock, disk }, settings);
+    const { setup, tasks, started } = await begin({ member, clock: cluster.clock, disk }, { ...SECRET, ...settings });
     await cluster.wait(started);
-    await cluster.clock.advance(5000);
+    await cluster.clock.advance(2500);
     return { setup, tasks };
   };
-  const first = await start(0);
-  const { facade, keyspace } = cluster.machines[0].running;
-  const root = { proof: "none", credential: undefined, identify: () => keyspace.auth.ownRequester } as const;
-  const request = toBinary(Auth.method.userDelete.input, create(Auth.method.userDelete.input, { name: "ann" }));
-  facade.propose(root, RaftOperation.AUTH_USER_DELETE, request, () => {});
-  await cluster.until(() => keyspace.auth.user("ann") === undefined);
+  (await start(0, declare(USERS.replace("users: [", "users: [{ name: eve, roles: [app] }, ")))).tasks.stop();
+  const { facade, keyspace: { auth }, ledgerExchange } = cluster.machines[0].running;
+  const applied = ledgerExchange.respond();
+  const root = { proof: "none", credential: undefined, identify: () => auth.ownRequester } as const;
+  const { userDelete, roleDelete } = Auth.method;
+  const user = toBinary(userDelete.input, create(userDelete.input, { name: "ann" }));
+  const role = toBinary(roleDelete.input, create(roleDelete.input, { role: USERS_RECORD_ROLE }));
+  await cluster.wait(new Promise((settle) => facade.propose(root, RaftOperation.AUTH_USER_DELETE, user, settle)));
+  await cluster.wait(new Promise((settle) => facade.propose(root, RaftOperation.AUTH_ROLE_DELETE, role, settle)));
 
-  // The only member with a record has restarted, and has not read it yet.
-  first.tasks.stop();
-  await cluster.stop(cluster.machines[0]);
-  await cluster.restart(cluster.machines[0]);
-  await cluster.healthy();
-  declare(USERS.replace("users: [", "users: [{ name: bob }, "));
-  const { setup, tasks } = await start(1);
-  const { auth } = cluster.machines[1].running.keyspace;
-  expect([auth.userNames(), setup.isFileFailing]).toEqual([["root"], true]);
-
-  const restarted = await start(0);
-  expect([auth.userNames(), setup.isFileFailing]).toEqual([["bob", "root"], false]);
+  // The third member is still starting. Then the first responds as 0.11.0 would, from its own ledger.
+  const { setup, tasks } = await start(1, declare(USERS.replace("users: [", "users: [{ name: bob }, ")));
+  expect([auth.userNames(), setup.isFileFailing]).toEqual([["eve", "root"], true]);
+  ledgerExchange.serve(() => JSON.parse(utf8Text(applied.body)));
+  await cluster.clock.advance(12_500);
+  expect([auth.userNames(), auth.holdersOf("app"), setup.isFileFailing]).toEqual([["bob", "eve", "root"], [], false]);
   expect(setup.conditions).toMatchObject([{ code: "GRANTS_MISSING" }]);
-  for (const group of [tasks, restarted.tasks]) group.stop();
+  tasks.stop();
   await cluster.stopAll();
 });
 

@@ -30,6 +30,8 @@ test.each([
   ["users: []\nusers: []", "line 2: Map keys must be unique"],
   ["users: []\n---\nroles: []", "line 2: the file must have only one YAML document"],
   ["roles:\n- name: root", "line 2: roles[0].name: the role root is built in"],
+  ["roles:\n- name: keelson:users-file", "roles[0].name: the role keelson:users-file is reserved"],
+  ["users:\n- {name: a, roles: [keelson:users-file]}", "users[0].roles[0]: the role keelson:users-file is reserved"],
   [withPermissions("{access: all, key: a}"), "access: must be read, write or readwrite"],
   [withPermissions("{access: read}"), "needs either prefix or key"],
   // A forgotten value must not grant every key.
