@@ -133,7 +133,7 @@ export {
 } from "./namespaces/mod.ts";
 // Types and values of lower modules that appear in requests and responses.
 export { NAME_SIZE_MAX, type Permission, PermissionType } from "../state/auth/mod.ts";
-export { mayCreateKeys, OldRequestError } from "../state/apply/mod.ts";
+export { OldRequestError } from "../state/apply/mod.ts";
 export { LEASE_COST } from "../state/keyspace/mod.ts";
 export type { LeaseListing, LeaseStatus } from "../state/lease/mod.ts";
 export {

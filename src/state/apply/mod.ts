@@ -36,7 +36,7 @@ export { type AppliedConfChange, applyConfChange, publisherOf, readConfChange } 
 export { Applier, TXN_TURN_SIZE_MAX } from "./applier.ts";
 export { OldRequestError, refuseOldRequest } from "./old_requests.ts";
 export { decodeMessage, TextError } from "./message.ts";
-export { decodeTxn, isAuthOperation, isBarrier, mayCreateKeys, oldestRevisionRead, readEntry } from "./request.ts";
+export { decodeTxn, isAuthOperation, isBarrier, oldestRevisionRead, readEntry } from "./request.ts";
 export { finishRange } from "./operations.ts";
 export { expectedRows } from "./values.ts";
 export { DeferredCopy } from "../mvcc/mod.ts";

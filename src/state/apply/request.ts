@@ -59,12 +59,6 @@ export function isBarrier({ operation, body }: RaftRequest): boolean {
   return operation === RaftOperation.TXN && body.length === 0;
 }
 
-/** Whether a normal entry could write the first key of an empty keyspace. */
-export function mayCreateKeys(data: Uint8Array): boolean {
-  const request = readEntry(data);
-  return request.operation === RaftOperation.PUT || (request.operation === RaftOperation.TXN && !isBarrier(request));
-}
-
 /** Decodes a committed request. Returns undefined if it is malformed, or if its operation is unknown. */
 export function readRequest(operation: number, body: Uint8Array): EntryRequest | undefined {
   try {
