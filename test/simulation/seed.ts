@@ -6,7 +6,7 @@ import type { LeaseTolerance } from "./checkers/lease.ts";
 import type { SeedOptions, SeedResult } from "./seed_result.ts";
 import { Coverage } from "./world/coverage.ts";
 import { runDivergedStart } from "./world/diverged_start.ts";
-import { FAILOVERS, OVERLAPS, runFailovers, STALLS } from "./world/failovers.ts";
+import { FAILOVERS, MIXED_OVERLAPS, OVERLAPS, runFailovers, STALLS } from "./world/failovers.ts";
 import { ELECTION_TICKS, TICK_MS } from "./world/machine.ts";
 import { FAULTS_MIN, SIMULATED_MS_MIN, World } from "./world/world.ts";
 import { type Life, LIVES } from "./worlds.ts";
@@ -23,7 +23,8 @@ const LEASE_TOLERANCE: LeaseTolerance = {
 const RUNS: Readonly<Record<Life, (options: SeedOptions) => World | undefined>> = {
   main: runMainLife,
   failovers: (options) => options.seed % 2 === 0 ? runFailovers(options, FAILOVERS) : undefined,
-  overlaps: (options) => options.seed % 2 === 0 ? runFailovers(options, OVERLAPS) : undefined,
+  overlaps: (options) =>
+    options.seed % 2 === 0 ? runFailovers(options, options.seed % 4 === 0 ? MIXED_OVERLAPS : OVERLAPS) : undefined,
   stalls: (options) => options.seed % 2 === 1 ? runFailovers(options, STALLS) : undefined,
   diverged: runDivergedStart,
 };

@@ -5,8 +5,8 @@
  * fault at a time. So in `FAILOVERS` and `STALLS` the cluster recovers after each event, and nothing else disturbs it.
  * Only the member that an event takes out of service may then fail a call.
  *
- * In `OVERLAPS` the same failovers follow each other at once, among slow processes, faulty reads and members that run
- * etcd. Every member counts as faulty until the last event is over.
+ * In `OVERLAPS` the same failovers follow each other at once, among slow processes and faulty reads. In
+ * `MIXED_OVERLAPS` some members also run etcd. Every member counts as faulty until the last event is over.
  */
 
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -57,11 +57,12 @@ export const FAILOVERS: Plan = {
 export const STALLS: Plan = { ...FAILOVERS, name: "failovers", events: STALL_EVENTS, eventCount: 2 };
 export const OVERLAPS: Plan = {
   name: "failovers",
-  setup: SETUP,
+  setup: { ...SETUP, hasOlderPrograms: false },
   events: FAILOVER_EVENTS,
   eventCount: 6,
   faults: "overlapping",
 };
+export const MIXED_OVERLAPS: Plan = { ...OVERLAPS, setup: { ...SETUP, hasOlderPrograms: true } };
 
 /** The share of overlapping events that follow at once when the one before has left a leader. */
 const IN_A_ROW_SHARE = 0.3;
