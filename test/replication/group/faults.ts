@@ -57,6 +57,11 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     if (leader !== undefined) network.delay(id, leader.id, ms / 4);
     input(leader, ({ raft }) => raft.transferLeader(random.pick(machines).id));
   },
+  "a member takes its leader for etcd": ({ network, leader, scheduler }, { id }, ms) => {
+    if (leader === undefined || leader.program === "etcd") return;
+    network.delay(id, leader.id, ms / 2);
+    scheduler.after(ms / 4, () => network.forgetFences(id, leader.id, ms / 4));
+  },
   "a connection to the leader breaks": ({ network, leader, random }, { id }, ms) =>
     leader && network.break(id, leader.id, 0, random.pick([0, ms / 8])),
   "leaders drop proposals, or stop that": ({ network, random }) => network.dropChance = random.pick([0, 0.2]),

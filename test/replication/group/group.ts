@@ -122,7 +122,7 @@ export class Group implements Context {
 
   readonly #surroundings: Surroundings = {
     send: (sender, message) => this.network.send(sender, message),
-    honorsFences: (from, to) => this.network.link(from, to).honorsFences,
+    honorsFences: (from, to) => this.network.honorsFences(from, to),
     storedOf: (id) => this.machineOf(id).stored,
     onHoldingBack: () => this.processes.forEach(({ clients }) => clients.allowOvertaking()),
     onElected: (id) => this.onElected(id),

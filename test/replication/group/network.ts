@@ -15,6 +15,8 @@ interface Link {
   cutUntilMs: number;
   /** Whether the sender believes that the receiver honors fences. */
   honorsFences: boolean;
+  /** Until then it believes the opposite, and posts its proposals, which pass those that wait in the connection. */
+  postsUntilMs: number;
 }
 
 /**
@@ -37,14 +39,16 @@ export class Network {
 
   link(from: bigint, to: bigint): Link {
     const key = Number(from) * 16 + Number(to);
-    if (!this.#links.has(key)) this.#links.set(key, { connection: connect(), cutUntilMs: 0, honorsFences: false });
+    if (!this.#links.has(key)) {
+      this.#links.set(key, { connection: connect(), cutUntilMs: 0, honorsFences: false, postsUntilMs: 0 });
+    }
     return this.#links.get(key)!;
   }
 
   send(sender: Process, message: Message): void {
     const { scheduler, random, coverage, story } = this.#context;
     const { type, to } = message;
-    const { connection, cutUntilMs } = this.link(sender.id, to);
+    const { connection, cutUntilMs, postsUntilMs } = this.link(sender.id, to);
     const receiver = this.#processOf(to);
     const isFenced = type === MessageType.PROPOSAL && fenceOf(message) !== undefined;
     const isCut = scheduler.nowMs < cutUntilMs || receiver === undefined || receiver.isPaused ||
@@ -62,8 +66,20 @@ export class Network {
       if (random.chance(this.disorder)) scheduler.after(random.exponential(300), deliver);
       if (random.chance(this.disorder)) return coverage.count("lost messages");
     }
+    const isPosted = type === MessageType.PROPOSAL && !isFenced && scheduler.nowMs < postsUntilMs;
+    if (isPosted) return void scheduler.after(random.between(1, 8), deliver);
     connection.lastDeliveryMs = Math.max(connection.lastDeliveryMs, scheduler.nowMs + random.between(1, 8));
     scheduler.at(connection.lastDeliveryMs, deliver);
+  }
+
+  honorsFences(from: bigint, to: bigint): boolean {
+    const { honorsFences, postsUntilMs } = this.link(from, to);
+    return honorsFences && this.#context.scheduler.nowMs >= postsUntilMs;
+  }
+
+  /** Gives the sender a wrong belief for this time, without the report of a loss. */
+  forgetFences(from: bigint, to: bigint, ms: number): void {
+    this.link(from, to).postsUntilMs = this.#context.scheduler.nowMs + ms;
   }
 
   /** Holds back what is sent from now on. */
