@@ -48,6 +48,7 @@ const GRACE_MS = 72 * 3_600_000;
 
 export const storedData: Case = {
   name: "stored_data",
+  isGate: true,
   about: "data directories, snapshots and backup archives of earlier releases open whole, and etcd takes them back",
   async run(context) {
     const data = fixtureNames("data");
