@@ -1,8 +1,10 @@
 /**
  * Copies a member's WAL into an archive, and its database at intervals. A timeline is the backup of one Raft log.
  *
- * Every member of a cluster may have an archiver, and the leader's does the work. Two that work at once store the same
- * committed entries, so they need no lock. If the leader has no archiver, another one takes over after a while.
+ * Every member of a cluster may have an archiver, and the leader's does the work. If the leader has no archiver, another
+ * one takes over after a while. Two that continue one timeline at once store the same committed entries, which is
+ * harmless. Two could also each begin a timeline, so an archiver checks the archive again before it completes a first
+ * base.
  *
  * An archiver learns from the archive where to continue. It continues the newest timeline if the member's WAL is
  * provably the same log, and the timeline is intact. Otherwise it begins a new timeline, with a base (database copy).
