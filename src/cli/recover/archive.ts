@@ -25,6 +25,5 @@ export async function archiveOf({ flags, console }: Invocation, dataDirectory: s
   } catch (error) {
     throw failed(`${(error as Error).message}\n${WITHOUT_ADVICE}`);
   }
-  if (flags.boolean("to-last-readable")) throw badArguments("--to-last-readable needs --archive");
   return undefined;
 }

@@ -5,6 +5,7 @@ import { CAN_RENAME_BUSY_DIRECTORY, canonicalPath, systemDisk, systemNetwork } f
 import { IncarnationFile, type OfflineState } from "../../member/mod.ts";
 import { type ClusterMember, hasServed, idText, nameOf, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
 import { AUTOPILOT_RECORD_NAME } from "../../storage/data_directory.ts";
+import { truncationError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
 import {
   badArguments,
@@ -54,10 +55,12 @@ export async function recover(invocation: Invocation): Promise<number> {
     if (run?.memberId === idText(stopped.memberId) && !hasServed(stopped.last.term)) {
       return await finish(run, stopped, invocation);
     }
+    if (stopped.truncation?.isCertain && !flags.boolean("to-last-readable")) throw truncationError(stopped.truncation);
     if (stopped.last.index < stopped.state.index) {
       throw failed(
         `the WAL of ${dataDirectory} ends before its database: they do not belong together\n` +
-          "Use another survivor, or `keelson backup restore`. If `recover` was interrupted, repeat it with the same release and flags.",
+          "Use another survivor, `keelson backup restore`, or `keelson snapshot restore` of member/snap/db. " +
+          "If `recover` was interrupted, repeat it with the same release and flags.",
       );
     }
     return await recoverFrom(stopped, { dataDirectory, walDirectory, earlier: run }, invocation);
@@ -138,8 +141,9 @@ async function recoverFrom(
   const others = members.filter(({ id, isLearner }) => id !== self.id && !isLearner)
     .sort((a, b) => nameOf(a) < nameOf(b) ? -1 : 1);
   const reachable = await reachableOf(others, systemNetwork);
-  // A member that is held or lacks archived writes needs recovery even if it forms a quorum by itself.
-  const isOutdated = isHeld || archivedCount > 0;
+  const { truncation } = stopped;
+  // A member that is held or lacks writes needs recovery even if it forms a quorum by itself.
+  const isOutdated = isHeld || archivedCount > 0 || truncation?.isCertain === true;
   if (!isOutdated && isJustRecovered) {
     const done = `an earlier run has made ${self.name} a single-member cluster at revision ${state.revision}`;
     const text = `nothing to recover: ${done}\nThe flags of this run have had no effect.\n${AFTER_EARLIER_RUN}`;
@@ -150,12 +154,16 @@ async function recoverFrom(
 
   // Check the membership both without and with the last entries of the WAL. Those entries may change it, and the other
   // members may have committed them.
-  const isComplete = !isOutdated && [members, state.members].every((list) => isInEveryQuorum(self, list));
+  const isComplete = !isOutdated && truncation === undefined &&
+    [members, state.members].every((list) => isInEveryQuorum(self, list));
   const hasArchive = opened !== undefined;
   const newest = Math.max(state.revision, ends.revision);
   console.out(
     describe({ stopped, self, others, reachable, hasArchive, archived, archivedCount, state, newest, isComplete }),
   );
+  if (truncation !== undefined) {
+    console.error(`Warning: ${truncation.path}: ${truncation.found}. Acknowledged writes may be missing.\n`);
+  }
   if (completed.shortfall !== undefined) console.error(`Warning: ${completed.shortfall}\n`);
   if (ends.unknownCount > 0 || selected.at(-1)?.bases.length === 0) {
     const loss = "the backup's newest timeline is missing or has no base, so its writes cannot be recovered";
@@ -233,7 +241,7 @@ function isInEveryQuorum(self: ClusterMember, members: readonly ClusterMember[])
 
 /**
  * Refuses recovery if this member and the reachable ones form a quorum. `isOutdated` selects the advice for a member
- * that is held or lacks entries of the archive.
+ * that is held, or lacks entries of the archive or the end of its WAL.
  */
 function refuseWithQuorum(
   self: ClusterMember,

@@ -10,7 +10,7 @@ import { endRangesAt, extendRanges } from "../../cluster/membership/mod.ts";
 import type { Entry } from "../../cluster/raft/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
-import { findSnapshot, Wal, type WalMetadata } from "../../storage/wal/mod.ts";
+import { findSnapshot, syncWal, type Truncation, type WalMetadata } from "../../storage/wal/mod.ts";
 import type { FileProgress } from "../file_progress.ts";
 
 export interface StoppedMember extends StoppedLog, WalMetadata {
@@ -19,6 +19,8 @@ export interface StoppedMember extends StoppedLog, WalMetadata {
   readonly last: { readonly index: number; readonly term: number };
   /** A recent revision with its time. Undefined if the member ran etcd, which records no times. */
   readonly timed: RevisionTime | undefined;
+  /** Set if the WAL has lost its end. */
+  readonly truncation: Truncation | undefined;
 }
 
 /** Opens the data directory, and takes the same lock as a running member. Rejects with DataDirectoryError. */
@@ -33,7 +35,7 @@ export async function openStopped(path: string, walPath: string, log: Logger): P
 }
 
 /**
- * Reads the database and the WAL, as a starting member would. The caller closes the state, before the directory.
+ * Reads the database and the WAL, as a starting member would, but repairs nothing. The caller closes the state, before the directory.
  * Rejects with DataDirectoryError, WalError and DiskError.
  */
 export async function readStopped(
@@ -64,19 +66,18 @@ export async function readStopped(
     lastTerm = entry.term;
     if (entry.index > state.index) entries.push({ ...entry, data: entry.data.slice() });
   };
-  const { wal, metadata, hardState, tail, lastIndex } = await Wal.open(
+  const { metadata, hardState, tail, lastIndex, truncation } = await syncWal(
     systemDisk,
     { directory: walPath, from: snapshot, clock: systemClock, log },
     { metadata: () => {}, entry: keep },
   );
-  await wal.close();
   tail.forEach(keep);
   const last = { index: lastIndex, term: lastTerm };
   const timed = await newestRevisionTime(systemDisk, join(directory.path, "member", "times"));
   const commit = Math.max(hardState.commit, state.index);
   const stored = (await FailoverFile.open(systemDisk, directory.path)).storedRanges(metadata);
   const ranges = extendRanges(endRangesAt(stored, state), entries);
-  return { ...metadata, directory, state, entries, last, log: { ranges, commit }, timed };
+  return { ...metadata, directory, state, entries, last, log: { ranges, commit }, timed, truncation };
 }
 
 async function readState(

@@ -11,7 +11,7 @@ import { systemDisk } from "../../io/system/mod.ts";
 import { Bucket } from "../../member/mod.ts";
 import { oldestRevisionRead } from "../../state/apply/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
-import { Wal } from "../../storage/wal/mod.ts";
+import { truncationError, Wal } from "../../storage/wal/mod.ts";
 import { CommandError, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { isExpectedFailure } from "../expected_failures.ts";
 import { FileProgress } from "../file_progress.ts";
@@ -66,8 +66,9 @@ async function compactableRevision(database: BoltDatabase, walDirectory: string)
   if (!await Wal.exists(systemDisk, walDirectory)) {
     throw failed(`there is no WAL in ${walDirectory}; pass the member's --wal-dir`);
   }
-  const { entries, problem } = await readRemainder(database, walDirectory);
+  const { entries, problem, truncation } = await readRemainder(database, walDirectory);
   if (problem !== undefined) throw failed(problem);
+  if (truncation?.isCertain) throw truncationError(truncation);
   const last = await (await database.bucket(utf8(Bucket.KEY)))?.lastKey();
   let revision = (last && mainRevision(last, 0, last.length)) ?? 1n;
   for (const { type, data } of entries) {

@@ -17,7 +17,7 @@ import { idText } from "../../cluster/membership/mod.ts";
 import type { Entry } from "../../cluster/raft/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
-import { findSnapshot, readWal, Wal, WalError } from "../../storage/wal/mod.ts";
+import { findSnapshot, readWal, type Truncation, Wal, WalError } from "../../storage/wal/mod.ts";
 import {
   CommandError,
   type CommandLog,
@@ -66,8 +66,8 @@ interface Remainder {
   readonly entries: readonly Entry[];
   /** The reason why the WAL could not be used to its end, so that entries may be missing. */
   readonly problem?: string;
-  /** Set if the WAL was cut short. A member that starts on it treats that as a torn tail, and applies `entries`. */
-  readonly truncation?: string;
+  /** Set if the WAL was cut short. `entries` then has all that is left of it. */
+  readonly truncation?: Truncation;
 }
 
 /**
@@ -173,7 +173,10 @@ export async function applyWal(
         }`,
       );
     }
-    const { memberId, entries, truncation, problem = truncation } = await readRemainder(database, directory);
+    const remainder = await readRemainder(database, directory);
+    // Unlike a member's start, a command can ask, so it also needs consent if the truncation is only likely.
+    const truncation = remainder.truncation && `${basename(remainder.truncation.path)}: ${remainder.truncation.found}`;
+    const { memberId, entries, problem = truncation } = remainder;
     isRead = true;
     if (entries.length === 0 && truncation !== undefined) {
       requireConsent(truncation);
@@ -258,7 +261,7 @@ export async function readRemainder(database: BoltDatabase, directory: string): 
   }
   let memberId = 0n;
   let problem: string | undefined;
-  let truncation: string | undefined;
+  let truncation: Truncation | undefined;
   /** The term that the WAL has at the last entry of the database. */
   let walTerm = from.index === index ? from.term : undefined;
   const entries: Entry[] = [];

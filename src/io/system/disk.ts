@@ -247,8 +247,10 @@ class SystemFile implements File {
   /** Extends the file by writing zeros, on file systems that cannot preallocate. Existing data is not touched. */
   async #fillWithZeros(size: number): Promise<void> {
     const zeros = new Uint8Array(ZERO_BLOCK_SIZE);
-    for (let position = await this.#size(); position < size; position += zeros.length) {
-      await this.#writeAll(this.#fd, zeros.subarray(0, Math.min(zeros.length, size - position)), position);
+    for (let position = await this.#size(), end: number; position < size; position = end) {
+      // Each write ends with a block, so that a crash leaves whole sectors, as it does after fallocate.
+      end = Math.min(size, position - position % zeros.length + zeros.length);
+      await this.#writeAll(this.#fd, zeros.subarray(0, end - position), position);
     }
   }
 

@@ -18,6 +18,7 @@
  *             segment's name has its first three records.
  *   open      Write the end of the log again and sync it, since after a killed process or a failed sync it may be only
  *             in the page cache. Then copy a torn tail aside, and durably cut it off before anything is appended.
+ *             A segment that was cut short is refused instead (truncation.ts).
  *
  * The file is long so that the order of all these steps can be read in one place.
  */
@@ -36,6 +37,7 @@ import { LogReader, type SegmentEnd, type WalPosition, type WalVisitor } from ".
 import { RecordWriter, type WalMetadata, type WalSnapshot } from "./record.ts";
 import { SEGMENT_SIZE, type SegmentName, segmentName } from "./segment.ts";
 import { readFully, SECTOR_SIZE } from "./tail.ts";
+import { findTruncation, type Truncation, truncationError } from "./truncation.ts";
 
 /** The size of the encoding buffer for ordinary appends. It grows for larger ones. */
 const WAL_BUFFER_SIZE = 1 << 20;
@@ -97,9 +99,8 @@ export interface WalOpenOptions extends WalOptions {
   readonly from: WalPosition;
 }
 
-export interface OpenedWal {
-  /** The WAL, ready for appends. */
-  readonly wal: Wal;
+/** What a WAL holds besides its committed entries. */
+interface WalContents {
   readonly metadata: WalMetadata;
   /** The newest hard state; all zero if none was ever written. */
   readonly hardState: HardState;
@@ -108,6 +109,16 @@ export interface OpenedWal {
   readonly lastIndex: number;
   /** Every snapshot record read, in the order written. */
   readonly snapshots: readonly WalSnapshot[];
+}
+
+export interface OpenedWal extends WalContents {
+  /** The WAL, ready for appends. */
+  readonly wal: Wal;
+}
+
+interface SyncedWal extends WalContents {
+  /** Set if the last segment has lost its end. */
+  readonly truncation: Truncation | undefined;
 }
 
 interface Segment {
@@ -239,17 +250,23 @@ export class Wal {
 
   /**
    * Locks and reads the log: `visitor` gets the committed entries after `from`. Rejects with WalError if the log is
-   * locked, damaged or does not fit `from`, or if the disk fails.
+   * locked, damaged, cut short or does not fit `from`, or if the disk fails.
    */
   static open(disk: Disk, options: WalOpenOptions, visitor: WalVisitor): Promise<OpenedWal> {
-    return readAndSync(disk, options, visitor, async (segments, reader, tail, end) => {
-      const { metadata, hardState, lastIndex, snapshots, crc } = reader;
-      assert(metadata !== undefined, "every segment has metadata");
+    return readAndSync(disk, options, visitor, async (segments, { truncation, ...contents }, end, crc) => {
+      if (truncation?.isCertain) throw truncationError(truncation);
+      if (truncation !== undefined) {
+        options.log.warn("if this WAL is an interrupted copy, it may lack acknowledged writes", {
+          "path": truncation.path,
+          "reason": truncation.found,
+        });
+      }
+      const { metadata, hardState, lastIndex } = contents;
       const isAllocated = await prepareTail(disk, options, segments[segments.length - 1], end);
       const wal = new Wal(disk, options, { metadata, segments, hardState, lastIndex, offset: end.offset, crc });
       // If preallocation failed, write no zeros ahead of appends: on a full disk they would take the space of entries.
       if (!isAllocated) wal.#zeroedOffset = Infinity;
-      return { wal, metadata, hardState, tail, lastIndex, snapshots };
+      return { wal, ...contents };
     });
   }
 
@@ -610,18 +627,22 @@ async function lock(file: File, path: string): Promise<void> {
   throw new WalError(path, 0, "locked by another process", "stop it, or choose another data directory");
 }
 
+const NO_VISITOR: WalVisitor = { metadata() {}, entry() {} };
+
 /**
- * Makes all that the WAL shows durable, and rejects as `Wal.open` does. It only writes over existing bytes, and neither
- * repairs a torn tail nor preallocates, so it also works on a full disk, unless the file system is copy-on-write.
+ * Reads the WAL, and makes all that it shows durable. It rejects as `Wal.open` does, except that it only reports a
+ * truncation. It only writes over existing bytes, and neither repairs a torn tail nor preallocates, so it also works on a
+ * full disk, unless the file system is copy-on-write.
  */
-export function syncWal(disk: Disk, options: WalOpenOptions): Promise<void> {
-  return readAndSync(disk, options, { metadata() {}, entry() {} }, async (segments) => {
+export function syncWal(disk: Disk, options: WalOpenOptions, visitor = NO_VISITOR): Promise<SyncedWal> {
+  return readAndSync(disk, options, visitor, async (segments, synced) => {
     for (const { file } of segments) await file.close();
+    return synced;
   });
 }
 
-/** Takes over the locked segments of a log that has been read. `tail` has the entries that may not be committed. */
-type Use<T> = (segments: Segment[], reader: LogReader, tail: Entry[], end: SegmentEnd) => Promise<T>;
+/** Takes over the locked segments of a log that has been read. `crc` is the running checksum at its `end`. */
+type Use<T> = (segments: Segment[], synced: SyncedWal, end: SegmentEnd, crc: number) => Promise<T>;
 
 /** Locks and reads the log, makes what it has read durable, and calls `use`. On a failure, it closes the segments. */
 async function readAndSync<T>(disk: Disk, options: WalOpenOptions, visitor: WalVisitor, use: Use<T>): Promise<T> {
@@ -650,7 +671,10 @@ async function readAndSync<T>(disk: Disk, options: WalOpenOptions, visitor: WalV
     await file.writeDurable(last, start);
     await disk.syncDirectory(directory);
     await syncParent(disk, directory);
-    return await use(segments, reader, tail, end);
+    const { metadata, hardState, lastIndex, snapshots, crc } = reader;
+    assert(metadata !== undefined, "every segment has metadata");
+    const truncation = await findTruncation(disk, file, end, options.segmentSize);
+    return await use(segments, { metadata, hardState, tail, lastIndex, snapshots, truncation }, end, crc);
   } catch (error) {
     for (const { file } of segments) await file.close();
     if (!(error instanceof DiskError)) throw error;
@@ -663,10 +687,15 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
   const { directory, log } = options;
   const { file, name } = segment;
   const path = `${directory}/${name.name}`;
+  const segmentSize = options.segmentSize ?? SEGMENT_SIZE;
   if (end.tornEnd !== undefined) {
     log.info("repairing", { "path": path, "offset": end.offset });
     await copyAside(disk, file, `${path}.broken`, end.tornEnd);
     await disk.syncDirectory(directory);
+  }
+  // A short segment loses its zeros too. An append could cross their end, and a power failure could keep the old size,
+  // which would look as if the file had been cut short (truncation.ts).
+  if (end.tornEnd !== undefined || (end.offset < end.size && end.size < segmentSize)) {
     await file.truncate(end.offset);
     await file.syncData();
   }
@@ -675,7 +704,6 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
   if (end.size > end.offset) file.advise?.("drop", end.offset, end.size - end.offset);
   if (end.tornEnd !== undefined) log.info("repaired", { "path": path, "offset": end.offset, "size": end.size });
 
-  const segmentSize = options.segmentSize ?? SEGMENT_SIZE;
   if (end.offset >= segmentSize || (end.tornEnd === undefined && end.size >= segmentSize)) return true;
   try {
     await file.allocate(segmentSize);

@@ -187,7 +187,7 @@ test("the ends that a crash leaves are accepted: a torn write, also one that ext
   writeFileSync(segment(), bytes);
   expect(await restore()).toEqual({ revision: REVISION, warnings: "" });
   writeFileSync(segment(), bytes.subarray(0, Math.ceil((end + 8) / 512) * 512));
-  expect((await restore()).error).toContain("was cut short");
+  expect((await restore()).error).toContain("seems to have been cut short");
   writeFileSync(`${segment()}.broken`, "");
   expect(await restore()).toEqual({ revision: REVISION, warnings: "" });
 });

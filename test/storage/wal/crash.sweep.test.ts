@@ -6,14 +6,14 @@ import { type End, FAULTS, type Phase, runLifetimes } from "./lifetimes.ts";
 type SkipSync = (operation: Operation, phase: Phase, lastTrace: string) => boolean;
 
 /** Ends the first lifetime at each operation, with each kind of fault. Returns the first violation found. */
-async function searchViolation(seed: number, skipSync?: SkipSync): Promise<string | undefined> {
+async function searchViolation(seed: number, skipSync?: SkipSync, lacksSpace = false): Promise<string | undefined> {
   const never: End = { operation: Infinity, fault: "crash-after", kind: "power loss" };
   const whole = await runLifetimes({ seed, firstEnd: never, skipSync });
   if (whole.violation !== undefined) return whole.violation;
   for (let operation = 1; operation <= whole.operationCount; operation++) {
     for (const kind of ["kill", "power loss"] as const) {
       for (const fault of FAULTS) {
-        const { violation } = await runLifetimes({ seed, firstEnd: { operation, fault, kind }, skipSync });
+        const { violation } = await runLifetimes({ seed, firstEnd: { operation, fault, kind }, skipSync, lacksSpace });
         if (violation !== undefined) {
           return `seed ${seed}, ${kind} (${JSON.stringify(fault)}) at operation ${operation}: ${violation}`;
         }
@@ -28,6 +28,14 @@ const SEEDS = seeds([1, 2, 3, 4, 5, 6]);
 test.each(SEEDS)("whatever was acknowledged is there after an end at any operation (seed %d)", async (seed) => {
   expect(await searchViolation(seed)).toBeUndefined();
 }, 120_000);
+
+test.each(SEEDS)(
+  "an end while appends extend a short segment never looks like a truncation (seed %d)",
+  async (seed) => {
+    expect(await searchViolation(seed, undefined, true)).toBeUndefined();
+  },
+  120_000,
+);
 
 /**
  * Every sync of the WAL and of its directory. Each row has a seed that is known to detect a missing sync, the phase,

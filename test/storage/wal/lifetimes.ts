@@ -55,6 +55,8 @@ export interface LifetimesOptions {
   readonly seed: number;
   /** The end of the first lifetime; those of the later ones follow from the seed. */
   readonly firstEnd: End;
+  /** Whether a start finds no space to preallocate its last segment, so that appends extend the file. */
+  readonly lacksSpace?: boolean;
   readonly skipSync?: (operation: Operation, phase: Phase, lastTrace: string) => boolean;
 }
 
@@ -125,7 +127,11 @@ export async function runLifetimes(
     const { operation, fault } = end;
     const disk = {
       seed: random.below(2 ** 31),
-      fault: ({ number }: Operation): Fault | undefined => number === operation ? fault : undefined,
+      fault: ({ number, kind, path }: Operation): Fault | undefined => {
+        if (number === operation) return fault;
+        const isRefused = options.lacksSpace && phase === "open" && kind === "allocate" && path.endsWith(".wal");
+        return isRefused ? { fail: "ENOSPC" } : undefined;
+      },
       skipSync: (operation: Operation) => options.skipSync?.(operation, phase, current.trace.at(-1) ?? "") ?? false,
     };
     return disk;
