@@ -1,7 +1,7 @@
 /**
- * Ends the watchers that resume from another history. A restore of several members can continue below the revisions of
- * the cluster that it replaces. That cluster's watchers would wait silently for a revision that never comes, so they are
- * cancelled as compacted, after which their clients read everything again.
+ * Ends the watchers that resume from another history. A restore by etcdutl, or with `--bump-revision`, can continue below
+ * the revisions of the cluster that it replaces. That cluster's watchers would wait silently for a revision that never
+ * comes, so they are cancelled as compacted, after which their clients read everything again.
  */
 
 import { isOfAnotherHistory } from "../base/history/raised_revisions.ts";

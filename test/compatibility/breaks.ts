@@ -27,4 +27,13 @@ export const BREAKS: readonly Break[] = [
   { title: "A backup without an owner needs `--timeline` if it has several histories." },
   { title: "A backup that never held a key counts as a backup." },
   { title: "Only an unchanged key proves that a snapshot is the cluster's own." },
+  {
+    title: "A restore of several members needs `--continue-at`.",
+    edits: ["docs/backup.md", "docs/disaster-recovery.md"].flatMap((page) => [
+      { page, from: "TOKEN=restored-$(date +%s)", to: "REVISION=$((($(date +%s%3N) - 1735689600000) * 100))" },
+      { page, from: "--initial-cluster-token $TOKEN", to: "--continue-at $REVISION" },
+    ]),
+  },
+  { title: "A member and `recover` refuse a WAL that was cut short." },
+  { title: "A member refuses a CRL file with a damaged PEM block." },
 ];

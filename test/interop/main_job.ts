@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { clockRevision } from "../../src/base/history/raised_revisions.ts";
 import { until } from "../harness/until.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 import type { Context } from "./context.ts";
@@ -79,7 +80,8 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
     `--initial-cluster=m=${peer}`,
   );
   const withLostPeer = `--initial-cluster=m=${peer},lost=https://127.0.0.1:${context.takePort()}`;
-  await tool("snapshot", "restore", "snapshot.db", "--data-dir=from-snapshot", ...identity, withLostPeer);
+  const revision = `--continue-at=${clockRevision(Date.now())}`;
+  await tool("snapshot", "restore", "snapshot.db", "--data-dir=from-snapshot", ...identity, withLostPeer, revision);
   await tool("recover", "--data-dir=from-snapshot", "--yes");
   for (const data of ["data", "from-snapshot", "from-backup"]) {
     const member = await start(data);

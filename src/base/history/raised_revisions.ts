@@ -1,6 +1,6 @@
 /** The revisions at which a restored or recovered cluster continues. */
 
-/** A restore that cannot go by the clock raises the revision by this, which allows for as many lost writes. */
+/** The number of lost writes that a raise allows for if the clock says nothing about them. */
 export const RECOVERY_REVISION_BUMP = 1_000_000_000;
 
 const CLOCK_START_MS = Date.UTC(2025, 0, 1);
@@ -14,7 +14,7 @@ export function clockRevision(nowMs: number): number {
   return Math.floor(nowMs - CLOCK_START_MS) * REVISIONS_PER_MS;
 }
 
-/** Restores in quick succession, and a clock that is fast, can put a cluster this far ahead of the clock's revision. */
+/** A clock that is fast, and the restores that follow it, can put a cluster this far ahead of the clock's revision. */
 const LEAD_MS_MAX = 30 * 24 * 3_600_000;
 
 /**

@@ -100,6 +100,6 @@ function refuseSeveralMembers(flags: FlagValues): void {
   throw badArguments(
     "the members of a cluster must start from the same state\n" +
       "Restore it to a file once (--output state.db), and restore each member from that file:\n" +
-      "  keelson snapshot restore state.db --name m1 --initial-cluster-token NEW_TOKEN --initial-cluster ...",
+      "  keelson snapshot restore state.db --name m1 --initial-cluster ... --continue-at REVISION",
   );
 }

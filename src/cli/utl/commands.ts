@@ -186,12 +186,12 @@ const NEW_HISTORY_FLAGS: readonly Flag[] = [
   {
     name: "initial-cluster-token",
     kind: "string",
-    usage: `token for the cluster ID, new for each restore (default: random for one member, else ${ETCD_TOKEN})`,
+    usage: `token from which the cluster ID is derived (default: random for one member, else ${ETCD_TOKEN})`,
   },
   {
     name: "bump-revision",
     kind: "uint64",
-    usage: "amount to raise the revision by (default: a billion, or by the clock for one member)",
+    usage: "raise the revision by this amount, as etcdutl does, instead of by the clock",
   },
 ];
 
@@ -199,8 +199,18 @@ export const SNAPSHOT_RESTORE: Command = {
   ...ETCDUTL_RESTORE,
   examples: ["snapshot restore backup.db --data-dir restored"],
   description: `${ETCDUTL_RESTORE.description}\n\n` +
-    "By default the revision is raised and compacted, and the cluster ID is new. For etcdutl's\n" +
+    "By default the revision is raised by the clock and compacted, and the cluster ID is new.\n" +
+    "Several members need the same --continue-at, whose value the command prints. For etcdutl's\n" +
     `result, pass --bump-revision 0 --initial-cluster-token ${ETCD_TOKEN}.`,
-  flags: ETCDUTL_RESTORE.flags!.map((flag) => NEW_HISTORY_FLAGS.find(({ name }) => name === flag.name) ?? flag),
+  flags: [
+    ...ETCDUTL_RESTORE.flags!.map((flag) => NEW_HISTORY_FLAGS.find(({ name }) => name === flag.name) ?? flag),
+    {
+      name: "continue-at",
+      isOwn: true,
+      kind: "uint64",
+      usage:
+        "revision at which the cluster continues, the same for all members and new for each restore (default: by the clock)",
+    },
+  ],
   run: async (invocation) => (await import("./snapshot_restore.ts")).restoreSnapshot(invocation, "keelson"),
 };

@@ -14,8 +14,8 @@
  * file is an error, where etcdutl may end in a panic.
  *
  * Read in this order: commands, schema, database, digest, compaction, rewrite, staging, data_directory; then what the
- * commands do: snapshot_status, hashkv, initial_cluster, kept_id, new_history, later_directory, file_ancestors,
- * restored_member, source_wal, salvage, snapshot_restore, defrag, schema_version, log_version, migrate; for other
+ * commands do: snapshot_status, hashkv, initial_cluster, kept_id, new_history, file_ancestors,
+ * restored_member, continuation, source_wal, salvage, snapshot_restore, defrag, schema_version, log_version, migrate; for other
  * commands from_state, snapshot_state.
  */
 

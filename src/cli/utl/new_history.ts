@@ -1,6 +1,9 @@
 /**
- * The defaults by which `keelson snapshot restore` makes clients see the restored cluster as a new one: a raised
- * revision, a compaction and a new ID. etcdutl has none of them.
+ * The defaults by which a restore makes clients see the restored cluster as a new one: a raised revision, a compaction
+ * and a new ID. etcdutl has none of them.
+ *
+ * The cluster continues at the clock's revision, which is above those of all earlier restores and of the writes since.
+ * Where the clock cannot serve, `snapshot restore` gets the revision from the operator (continuation.ts).
  */
 
 import { clockRevision, RECOVERY_REVISION_BUMP } from "../../base/history/raised_revisions.ts";
@@ -9,43 +12,29 @@ import type { FlagValues } from "../../terminal/command_line/mod.ts";
 /** etcd's default for --initial-cluster-token. */
 export const ETCD_TOKEN = "etcd-cluster";
 
-/** A single member's raise is at least twice that of several, which leaves room for the writes of their cluster. */
-const SINGLE_BUMP_MIN = 2 * RECOVERY_REVISION_BUMP;
-
 /**
- * Returns how far a restore raises the revision `latest` by default. Several members must all compute the same amount.
- * A single member goes by the clock instead, so that a second restore of one file starts above the writes of the first.
- *
- * After an earlier restore, `latest` may be near the clock's revision or ahead of it. A constant raise would then be the
- * same at every time. So the raise follows a hyperbola that continues the clock's line, and never reaches the minimum.
+ * Returns the clock's revision. If `newest` has reached that, a clock was wrong or an operator has chosen a high
+ * revision. The result then allows for a billion lost writes instead.
  */
-export function defaultBump(latest: bigint, memberCount: number, nowMs: number): bigint {
-  if (memberCount > 1) return BigInt(RECOVERY_REVISION_BUMP);
-  const toClock = clockRevision(nowMs) - Number(latest);
-  if (toClock >= 2 * SINGLE_BUMP_MIN) return BigInt(toClock);
-  return BigInt(SINGLE_BUMP_MIN + Math.ceil(SINGLE_BUMP_MIN ** 2 / (3 * SINGLE_BUMP_MIN - toClock)));
+export function revisionAbove(newest: bigint, nowMs: number): bigint {
+  const byClock = BigInt(clockRevision(nowMs));
+  return byClock > newest ? byClock : newest + BigInt(RECOVERY_REVISION_BUMP);
 }
 
-/** Returns how far a restore that runs once raises the revision above `newest`, the highest that clients may have seen. */
+/**
+ * Returns how far `recover` and `backup restore` raise the revision above `newest`. Unlike a snapshot, their sources show
+ * the newest revision that is known, so they need no operator if that is ahead of the clock.
+ */
 export function bumpAbove(newest: number, flags: FlagValues, nowMs: number): bigint {
-  return flags.isSet("bump-revision") ? flags.integer("bump-revision") : defaultBump(BigInt(newest), 1, nowMs);
+  if (flags.isSet("bump-revision")) return flags.integer("bump-revision");
+  return revisionAbove(BigInt(newest), nowMs) - BigInt(newest);
 }
 
 /**
- * Returns a `--bump-revision` for several members that also passes every restore and `recover` since the file was saved,
- * and the revision `seen`. It cannot be the default, because it depends on the time and on what one machine shows.
+ * Returns the token from which the IDs are derived after a default raise (frozen). Members that would replicate to each
+ * other at different revisions thus get different cluster IDs: those of etcdutl, of another value of `--continue-at`, and
+ * of a file with another revision.
  */
-export function sufficientBump(latest: bigint, seen: bigint, nowMs: number): bigint {
-  const byDefault = latest + BigInt(RECOVERY_REVISION_BUMP);
-  const newest = seen > byDefault ? seen : byDefault;
-  return newest - latest + defaultBump(newest, 1, nowMs);
-}
-
-/**
- * Returns the token from which the IDs are derived after a raise that the user did not request (frozen). etcdutl does
- * not raise with the same flags, so its members must not get the same cluster ID: they would replicate to these, at
- * other revisions.
- */
-export function raisedToken(token: string, revision: bigint): string {
-  return `${token} raised to ${revision}`;
+export function raisedToken(token: string, latest: bigint, raised: bigint): string {
+  return `${token} raised from ${latest} to ${raised}`;
 }

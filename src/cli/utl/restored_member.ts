@@ -51,8 +51,7 @@ import { randomSuffix } from "./data_directory.ts";
 import { recordedAncestors } from "./file_ancestors.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
 import { hasSameFounders, KEPT_ID_WARNING } from "./kept_id.ts";
-import { findLaterDirectory } from "./later_directory.ts";
-import { defaultBump, ETCD_TOKEN, raisedToken, sufficientBump } from "./new_history.ts";
+import { ETCD_TOKEN, raisedToken } from "./new_history.ts";
 import type { Buckets } from "./rewrite.ts";
 import { mainRevision, revisionKey } from "./schema.ts";
 import { isVacant, StagedDirectory } from "./staging.ts";
@@ -70,8 +69,13 @@ export interface MemberPlan {
   readonly token: string;
   /** The members, sorted by ascending ID. */
   readonly members: readonly ClusterMember[];
-  /** How far the revision is raised; 0n: not at all. "default" also changes the IDs: see `withDefaultBump`. */
-  readonly bump: bigint | "default";
+  /** How far the revision is raised; 0n: not at all. */
+  readonly bump: bigint;
+  /**
+   * Selects the default raise instead of `bump`, which also changes the IDs and the auth revision. It returns the revision
+   * at which data that ends at `latest` continues.
+   */
+  readonly continuesAt?: ((latest: bigint) => bigint) | undefined;
   /** Describes the cluster that the restored data comes from. Default: unknown, as for a snapshot file. */
   readonly parent?: Parent;
 }
@@ -80,7 +84,7 @@ export interface MemberPlan {
  * Plans the member that the flags of `snapshot restore` describe. A single member without a token gets a random one.
  * Throws a CommandError if the flags are invalid.
  */
-export async function planMember(flags: FlagValues, bump: MemberPlan["bump"]): Promise<MemberPlan> {
+export async function planMember(flags: FlagValues, bump: bigint): Promise<MemberPlan> {
   const name = flags.string("name");
   const cluster = await readInitialCluster(
     name,
@@ -167,9 +171,8 @@ export async function writeMember(
   console: Console,
   interruption: RestoreInterruption,
 ): Promise<void> {
-  const plan = given.bump === "default" ? await withDefaultBump(given, buckets) : { ...given, bump: given.bump };
-  if (given.bump === "default" && plan.members.length > 1) await checkFixedBump(plan, buckets, await console.log());
-  if (given.bump === "default") bumpAuthRevision(buckets);
+  const plan = await withDefaultBump(given, buckets);
+  if (plan.continuesAt !== undefined) bumpAuthRevision(buckets);
   const ancestors = await ancestorsOf(buckets, plan.parent);
   if (keepsClusterId(buckets, plan)) {
     (await console.log()).warn(KEPT_ID_WARNING, { "cluster-id": idText(plan.clusterId) });
@@ -206,42 +209,13 @@ export async function writeMember(
   }
 }
 
-type SettledPlan = MemberPlan & { readonly bump: bigint };
-
-/** Settles how far the revision is raised, and derives the IDs from the result. */
-async function withDefaultBump(plan: MemberPlan, buckets: Buckets): Promise<SettledPlan> {
-  const { members, self, token } = plan;
+/** Settles how far the default raise goes, if the plan has one, and derives the IDs from the result. */
+async function withDefaultBump(plan: MemberPlan, buckets: Buckets): Promise<MemberPlan> {
+  const { members, self, token, continuesAt } = plan;
+  if (continuesAt === undefined) return plan;
   const latest = await latestRevision(buckets);
-  const bump = defaultBump(latest, members.length, systemClock.wallMs());
-  return { ...plan, ...identify(members, self.name, raisedToken(token, latest + bump)), bump };
-}
-
-/**
- * The default raise of several members is too small if the cluster was recovered or restored after the file was saved.
- * Throws a CommandError if an old data directory shows that, and otherwise logs the flags for that case.
- */
-async function checkFixedBump(plan: SettledPlan, buckets: Buckets, log: CommandLog): Promise<void> {
-  const latest = await latestRevision(buckets);
-  const later = await findLaterDirectory({
-    dataDirectory: plan.dataDirectory,
-    clusterId: idText(plan.clusterId),
-    memberIds: buckets.rows(Bucket.MEMBERS).map(({ key }) => utf8Text(key)),
-  });
-  const flags = `--bump-revision ${
-    sufficientBump(latest, later?.revision ?? 0n, systemClock.wallMs())
-  } --mark-compacted`;
-  if (later !== undefined && later.revision >= latest + plan.bump) {
-    throw failed(
-      `the cluster has reached revision ${later.revision} in ${later.path}, but would continue at ` +
-        `${latest + plan.bump}, so its revision would go back\n` +
-        `Restore every member, also those that are already restored, with the same ${flags}`,
-    );
-  }
-  log.warn(
-    "if the cluster was recovered or restored after this file was saved, its revision goes back: " +
-      "then restore every member again with these same flags",
-    { flags },
-  );
+  const raised = continuesAt(latest);
+  return { ...plan, ...identify(members, self.name, raisedToken(token, latest, raised)), bump: raised - latest };
 }
 
 /**
@@ -299,7 +273,7 @@ export async function ancestorsOf(buckets: Buckets, parent: Parent | undefined):
 }
 
 /** Replaces the old cluster's membership and Raft position with the new cluster's, and bumps the revision. */
-async function changeBuckets(buckets: Buckets, { members, bump }: SettledPlan, log: CommandLog): Promise<void> {
+async function changeBuckets(buckets: Buckets, { members, bump }: MemberPlan, log: CommandLog): Promise<void> {
   buckets.empty(Bucket.MEMBERS);
   buckets.empty(Bucket.MEMBERS_REMOVED);
   buckets.change(Bucket.MEMBERS, members.map((member) => [idText(member.id), utf8(memberJson(member))]));
@@ -334,12 +308,14 @@ function dropSpaceAlarms(buckets: Buckets, memberCount: number, log: CommandLog)
 /** The highest revision after a bump. It is a round number that leaves room for trillions of writes. */
 const BUMPED_REVISION_MAX = BigInt(REVISION_MAX - REVISION_MAX % 1e15);
 
+const INT32_MAX = 2n ** 31n - 1n;
+
 /** Raises the revision by appending an empty row at the new revision, and schedules a compaction there. */
 export async function bumpRevision(buckets: Buckets, bump: bigint, log: CommandLog): Promise<void> {
   const latest = await latestRevision(buckets);
   const raised = latest + bump;
   if (raised > BUMPED_REVISION_MAX) {
-    const text = `--bump-revision=${bump} exceeds the largest possible revision, ${BUMPED_REVISION_MAX}`;
+    const text = `a raise by ${bump} exceeds the largest possible revision, ${BUMPED_REVISION_MAX}`;
     throw failed(text);
   }
   log.info("bumping latest revision", {
@@ -347,6 +323,12 @@ export async function bumpRevision(buckets: Buckets, bump: bigint, log: CommandL
     "bump-amount": bump,
     "new-latest-revision": raised,
   });
+  if (latest <= INT32_MAX && raised > INT32_MAX) {
+    log.info(
+      "the revision no longer fits in 32 bits; if a client needs that, restore with a lower --bump-revision",
+      {},
+    );
+  }
   buckets.append(Bucket.KEY, { key: revisionKey(raised), value: EMPTY_BYTES });
   log.info("marking revision compacted", { revision: raised });
   buckets.change(Bucket.META, [[MetaKey.SCHEDULED_COMPACT_REVISION, revisionKey(raised)]]);

@@ -17,6 +17,7 @@ import {
   type FlagValues,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
+import { Continuation } from "./continuation.ts";
 import { withDatabase } from "./database.ts";
 import { DIGEST_SIZE } from "../snapshot_file.ts";
 import { checkDigest, hasDigest } from "./digest.ts";
@@ -36,11 +37,17 @@ import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts
 type Defaults = "keelson" | "etcdutl";
 
 export async function restoreSnapshot(
-  { flags, arguments: paths, console }: Invocation,
+  invocation: Invocation,
   defaults: Defaults,
 ): Promise<number> {
+  const { flags, arguments: paths, console } = invocation;
   const { source, bump } = readSourceFlags(flags, paths, defaults);
-  const plan = await planMember(flags, bump);
+  const planned = await planMember(flags, bump ?? 0n);
+  const continuation = bump === undefined ? new Continuation(invocation, planned) : undefined;
+  const plan: MemberPlan = {
+    ...planned,
+    continuesAt: continuation && ((latest) => continuation.revisionAfter(latest)),
+  };
   const fields = {
     path: source,
     "wal-dir": plan.walDirectory || join(plan.dataDirectory, "member", "wal"),
@@ -53,6 +60,7 @@ export async function restoreSnapshot(
     await requireVacant(plan.dataDirectory, plan.walDirectory);
     (await console.log()).info("restoring snapshot", fields);
     await requireDigest(source, flags.boolean("skip-hash-check"));
+    await continuation?.check();
     await withDatabase(
       source,
       flags.duration("timeout"),
@@ -60,6 +68,7 @@ export async function restoreSnapshot(
       (database) =>
         restoreFrom(database, { flags, interruption, plan, acceptsMissingWal: defaults === "etcdutl" }, console),
     );
+    await continuation?.record();
     (await console.log()).info("restored snapshot", fields);
     return ExitCode.SUCCESS;
   } catch (error) {
@@ -69,12 +78,12 @@ export async function restoreSnapshot(
   }
 }
 
-/** Throws a CommandError for an invalid combination of flags and arguments. */
+/** `bump` is undefined for the default raise. Throws a CommandError for an invalid combination of flags and arguments. */
 function readSourceFlags(
   flags: FlagValues,
   paths: readonly string[],
   defaults: Defaults,
-): { source: string; bump: MemberPlan["bump"] } {
+): { source: string; bump: bigint | undefined } {
   if (paths.length !== 1) throw badArguments("snapshot restore requires exactly one argument");
   const bump = flags.integer("bump-revision");
   if ((bump > 0n) !== flags.boolean("mark-compacted")) {
@@ -92,7 +101,10 @@ function readSourceFlags(
     );
   }
   const isAsGiven = flags.isSet("bump-revision") || flags.isSet("mark-compacted") || defaults === "etcdutl";
-  return { source: paths[0], bump: isAsGiven ? bump : "default" };
+  if (isAsGiven && defaults === "keelson" && flags.isSet("continue-at")) {
+    throw badArguments("--continue-at cannot be used with --bump-revision or --mark-compacted");
+  }
+  return { source: paths[0], bump: isAsGiven ? bump : undefined };
 }
 
 async function restoreFrom(

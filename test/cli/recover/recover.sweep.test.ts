@@ -28,7 +28,7 @@ import { Wal } from "../../../src/storage/wal/mod.ts";
 import { addLearner, addVoter, promote } from "../../harness/membership_entries.ts";
 import { BackupWorld } from "../../backup/support.ts";
 import { freePorts } from "../../harness/free_ports.ts";
-import { defaultBump } from "../../../src/cli/utl/new_history.ts";
+import { clockRevision } from "../../../src/base/history/raised_revisions.ts";
 import { runTool, type ToolOptions } from "../tool.ts";
 import { MissingRequirement, type Requirement } from "../../runner/requirement.ts";
 import { testWith } from "../../runner/test_with.ts";
@@ -121,7 +121,7 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
   expect((await recover([])).out).toEndWith("Nothing was changed. To proceed, run the command with --yes.\n");
   expect(lost()).toEqual([]);
 
-  const floor = Number(defaultBump(0n, 1, Date.now()));
+  const floor = clockRevision(Date.now());
   const done = await recover([], { isInputTerminal: true, input: "y\n" });
   // By the clock, a second recovery from a copy of this directory starts higher.
   const raised = Number(/single-member cluster at revision (\d+)/.exec(done.out)![1]);

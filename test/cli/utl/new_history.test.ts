@@ -1,12 +1,12 @@
-import { afterAll, beforeAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, setSystemTime, test } from "bun:test";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { defaultBump, sufficientBump } from "../../../src/cli/utl/new_history.ts";
+import { clockRevision } from "../../../src/base/history/raised_revisions.ts";
+import { revisionAbove } from "../../../src/cli/utl/new_history.ts";
 import { systemDisk } from "../../../src/io/system/mod.ts";
-import { IncarnationFile } from "../../../src/member/mod.ts";
 import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
 import { runTool } from "../tool.ts";
 import recorded from "./recorded.json";
@@ -17,7 +17,13 @@ const SAVED_REVISION = 9;
 const TWO = ["--initial-cluster=default=http://localhost:2380,b=http://10.0.0.2:2380"];
 const SECOND = ["--name=b", "--initial-advertise-peer-urls=http://10.0.0.2:2380"];
 const TOKEN = "--initial-cluster-token=etcd-cluster";
+const NOW_MS = Date.UTC(2030, 0, 1);
+const HOUR_MS = 3_600_000;
+const NOW = clockRevision(NOW_MS);
+const AT_NOW = `--continue-at=${NOW}`;
 
+beforeEach(() => void setSystemTime(NOW_MS));
+afterEach(() => void setSystemTime());
 beforeAll(() => writeFileSync(saved, gunzipSync(Buffer.from(recorded.snapshot, "base64"))));
 afterAll(() => rmSync(root, { recursive: true }));
 
@@ -52,16 +58,21 @@ test.each([
 });
 
 test("members that restore one file agree on a raised and compacted revision, and on their ID", async () => {
-  const first = await restore("keelson", TWO);
-  expect(first).toMatchObject({ revision: SAVED_REVISION + 1e9, isCompacted: true });
-  expect(await restore("keelson", [...TWO, ...SECOND])).toEqual(first);
+  const first = await restore("keelson", [...TWO, AT_NOW]);
+  expect(first).toMatchObject({ revision: NOW, isCompacted: true });
+  expect(first.authRevision).toBe((await restore("etcdutl")).authRevision + 1e9);
+  setSystemTime(NOW_MS + HOUR_MS);
+  expect(await restore("keelson", [...TWO, ...SECOND, AT_NOW])).toEqual(first);
+  expect((await restore("keelson", [...TWO, `--continue-at=${NOW + 1}`])).clusterId).not.toBe(first.clusterId);
 });
 
 test.each([[[]], [[TOKEN]], [["--initial-cluster-token=new"]]])(
   "with %j, a raised member cannot form a cluster with one that etcdutl has restored",
   async (token) => {
     const flags = [...TWO, ...token];
-    expect((await restore("keelson", flags)).clusterId).not.toBe((await restore("etcdutl", flags)).clusterId);
+    expect((await restore("keelson", [...flags, AT_NOW])).clusterId).not.toBe(
+      (await restore("etcdutl", flags)).clusterId,
+    );
   },
 );
 
@@ -71,9 +82,9 @@ test("a default restore leaves behind the auth revisions at which old JWTs are v
 
 test("a second restore of a single member starts above the first, with another ID", async () => {
   const first = await restore("keelson");
+  setSystemTime(NOW_MS + 1000);
   const second = await restore("keelson");
-  expect(first.revision).toBeGreaterThan(1e9);
-  expect(second.revision).toBeGreaterThan(first.revision);
+  expect([first.revision, second.revision]).toEqual([NOW, NOW + 100_000]);
   expect(second.clusterId).not.toBe(first.clusterId);
 });
 
@@ -82,64 +93,75 @@ test("a single member gets a random token even if its revision is kept", async (
   expect((await restore("keelson", flags)).clusterId).not.toBe((await restore("keelson", flags)).clusterId);
 });
 
-const NOW_MS = Date.UTC(2030, 0, 1);
-const HOUR_MS = 3_600_000;
-const raise = (latest: bigint, memberCount: number, afterMs = 0) =>
-  latest + defaultBump(latest, memberCount, NOW_MS + afterMs);
-
-test("a single member starts a billion above several that have restored the same file, whatever the clock says", () => {
-  for (const latest of [9n, raise(9n, 1), raise(raise(9n, 1), 3), 90_000_000_000_000n]) {
-    for (const afterMs of [-NOW_MS, -60_000, 0, 60_000, 3 * HOUR_MS, 12 * HOUR_MS]) {
-      expect(raise(latest, 1, afterMs) - raise(latest, 3)).toBeGreaterThanOrEqual(1_000_000_000n);
-    }
-  }
+test("recover and backup restore go by the clock, unless their data has reached it", () => {
+  const after = (newest: number) => Number(revisionAbove(BigInt(newest), NOW_MS));
+  expect([9, NOW - 1, NOW, 2 * NOW].map(after)).toEqual([NOW, NOW, NOW + 1e9, 2 * NOW + 1e9]);
 });
 
-test("a later restore starts higher, also if earlier restores have put the file ahead of the clock", () => {
-  for (let count = 0, latest = 9n; count < 5; count++, latest = raise(latest, 1)) {
-    for (let afterMs = 0; afterMs < 72 * HOUR_MS; afterMs += HOUR_MS / 2) {
-      expect(raise(latest, 1, afterMs + 1000) - raise(latest, 1, afterMs)).toBeGreaterThan(1000n);
-    }
-  }
-});
-
-test("the raises of successive restores do not add up", () => {
-  expect(raise(raise(raise(9n, 1), 1), 1, 24 * HOUR_MS)).toBe(raise(9n, 1, 24 * HOUR_MS));
-});
-
-/** Restores the file into `directory`. If `starts` is set, the member gets the mark that its first start would draw. */
-async function restoreInto(directory: string, flags: readonly string[], starts = false) {
-  const run = await runTool(["snapshot", "restore", saved, "--data-dir", directory, ...flags], { program: "keelson" });
-  if (starts) {
-    const file = await IncarnationFile.open(systemDisk, directory);
-    await file.update(({ history }) => ({ history: { ...history, marks: { "1": "a" } } }));
-  }
-  const fields = Object.assign({}, ...run.logged.map(({ fields }) => fields));
-  const advice = /--bump-revision \d+ --mark-compacted/.exec(run.error + fields.flags)
-    ?.[0];
-  return { ...run, revision: Number(fields["new-latest-revision"]), advised: advice?.split(" ") ?? [] };
+/** `advised` has the arguments of the command that a refusal prints. */
+async function attempt(flags: readonly string[], environment: Record<string, string> = {}) {
+  const target = mkdtempSync(join(root, "restored-"));
+  const args = ["snapshot", "restore", saved, `--data-dir=${target}`, ...flags];
+  const run = await runTool(args, { program: "keelson", environment });
+  if (run.code !== 0) expect(readdirSync(target)).toEqual([]);
+  const advised = /^ {2}keelson (.*)/m.exec(run.error)?.[1].replaceAll("'", "").split(" ") ?? [];
+  return { ...run, args, advised };
 }
 
-test("several members refuse to go below an old directory beside theirs, and name flags that pass it", async () => {
-  const parent = mkdtempSync(join(root, "machine-"));
-  writeFileSync(join(parent, "notes.txt"), "");
-  const old = await restoreInto(join(parent, "data.old"), ["--bump-revision=90000000000000", "--mark-compacted"], true);
-  const refused = await restoreInto(join(parent, "data"), TWO);
-  expect(refused).toMatchObject({ code: 1, error: expect.stringContaining(`reached revision ${old.revision} in `) });
-  const { revision } = await restoreInto(join(parent, "data"), [...TWO, ...refused.advised]);
-  expect(revision).toBeGreaterThan(old.revision + 1e9);
+test("several members refuse without a revision, and print their command with one", async () => {
+  const { code, args, advised } = await attempt([...TWO, ...SECOND, "--skip-wal"]);
+  expect([code, advised.toSorted()]).toEqual([1, [...args, AT_NOW].sort()]);
+  expect((await runTool(advised, { program: "keelson" })).code).toBe(0);
 });
 
-test("without an old directory, they log flags that pass a raise by the clock", async () => {
-  const { revision } = await restore("keelson");
-  const { code, advised } = await restoreInto(join(mkdtempSync(join(root, "machine-")), "data"), TWO);
-  expect([code, advised.length]).toEqual([0, 3]);
-  expect((await restore("keelson", [...TWO, ...advised])).revision).toBeGreaterThan(revision);
-  expect(sufficientBump(9n, 0n, 0)).toBeGreaterThan(2_000_000_000n);
+test("a revision that is over a day behind the clock is refused", async () => {
+  setSystemTime(NOW_MS + 24 * HOUR_MS);
+  expect((await attempt([...TWO, AT_NOW])).code).toBe(0);
+  setSystemTime(NOW_MS + 25 * HOUR_MS);
+  const { error, advised } = await attempt([...TWO, AT_NOW]);
+  expect(error).toContain("over a day behind the clock");
+  expect(advised.at(-1)).toBe(`--continue-at=${clockRevision(NOW_MS + 25 * HOUR_MS)}`);
 });
 
-test("a member of the same restore that has already started is no old directory", async () => {
-  const parent = mkdtempSync(join(root, "machine-"));
-  await restoreInto(join(parent, "first"), TWO, true);
-  expect((await restoreInto(join(parent, "second"), [...TWO, ...SECOND])).code).toBe(0);
+test("a machine restores each member only once with one revision, whatever the token", async () => {
+  const environment = { HOME: mkdtempSync(join(root, "home-")) };
+  // A restore that fails does not use up the revision.
+  expect((await attempt([...TWO, AT_NOW, "--source-wal-dir=/missing"], environment)).code).toBe(1);
+  for (const member of [[], SECOND]) expect((await attempt([...TWO, ...member, AT_NOW], environment)).code).toBe(0);
+  const { error, advised } = await attempt([...TWO, AT_NOW, "--initial-cluster-token=new"], environment);
+  expect(error).toContain(`already restored at revision ${NOW}`);
+  expect((await runTool(advised, { program: "keelson", environment })).code).toBe(0);
+});
+
+test.each<Record<string, string>>([{}, { HOME: saved }])(
+  "with %j, a restore says that it has no record",
+  async (environment) => {
+    const { code, logged } = await attempt([...TWO, AT_NOW], environment);
+    expect([code, logged.filter(({ level }) => level === "warn").map(({ message }) => message)])
+      .toEqual([0, [expect.stringContaining("cannot record the value of --continue-at")]]);
+  },
+);
+
+test.each([[[]], [[`--continue-at=${SAVED_REVISION}`]]])(
+  "with %j, a file that is ahead of the clock is refused",
+  async (flags) => {
+    setSystemTime(Date.UTC(2020, 0, 1));
+    const { code, advised } = await attempt(flags);
+    expect([code, advised.at(-1)]).toEqual([1, `--continue-at=${SAVED_REVISION + 1e9}`]);
+    expect((await restore("keelson", advised.slice(-1))).revision).toBe(SAVED_REVISION + 1e9);
+  },
+);
+
+test.each([
+  [[AT_NOW, "--bump-revision=0"], "cannot be used with --bump-revision"],
+  [["--continue-at=18000000000000000000"], "exceeds the largest possible revision"],
+])("%j is refused", async (flags, text) => {
+  expect((await attempt(flags)).error).toContain(text);
+});
+
+test("a raise beyond 32 bits names the way out", async () => {
+  const notes = async (flags: string[]) =>
+    (await attempt(flags)).logged.filter(({ message }) => /32 bits/.test(message));
+  expect(await notes([])).toHaveLength(1);
+  expect(await notes(["--bump-revision=1000000000", "--mark-compacted"])).toEqual([]);
 });

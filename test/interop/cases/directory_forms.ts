@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { clockRevision } from "../../../src/base/history/raised_revisions.ts";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
@@ -214,7 +215,11 @@ class Trial {
   async maintain(): Promise<void> {
     const { snapshot, peerUrl, lostPeerUrl } = this.#trials;
     const { data, wal } = this.#form;
-    const cluster = ["--initial-cluster", `a=${peerUrl},b=${lostPeerUrl}`];
+    const cluster = [
+      "--initial-cluster",
+      `a=${peerUrl},b=${lostPeerUrl}`,
+      `--continue-at=${clockRevision(Date.now())}`,
+    ];
     await this.#tool("snapshot", "restore", snapshot, ...this.#places, ...this.#identity, ...cluster);
     await this.#tool("defrag", "--data-dir", data);
     if (wal === undefined) await this.#tool("migrate", "--data-dir", data, "--target-version", "3.7");

@@ -103,7 +103,11 @@ export async function restore(site: Site, machine: Machine, source: "snapshot" |
   if (!(snapshot instanceof Uint8Array)) return false;
   machine.computer.volume.place(SNAPSHOT_PATH, snapshot);
   const bump = site.random.chance(0.5) ? ["--bump-revision", "1000000", "--mark-compacted"] : [];
-  const result = await machine.run(["snapshot", "restore", SNAPSHOT_PATH, ...member, ...bump]);
+  const command = ["snapshot", "restore", SNAPSHOT_PATH, ...member, ...bump];
+  let result = await machine.run(command);
+  // The simulated clocks are before the time from which a revision is derived, so the command asks for one.
+  const advised = /--continue-at=\d+/.exec(result.stderr);
+  if (advised !== null) result = await machine.run([...command, advised[0]]);
   await machine.computer.volume.attach({ seed: 0 }).remove(SNAPSHOT_PATH);
   return checkRestore(site, machine, result, site.ledger.acknowledgedAmong(tokensIn([snapshot])));
 }
