@@ -1,23 +1,12 @@
 /** The records of a member that stay true when `recover` gives its data a new cluster ID. */
 
-import { utf8, utf8Text } from "../../base/bytes.ts";
-import { parseObject } from "../../base/text/json_text.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { IncarnationFile, LEDGER_PATH } from "../../member/mod.ts";
+import { LEDGER_PATH } from "../../member/mod.ts";
 
-/** Copies the records from the data directory of the cluster `clusterId` to the `recovered` one. */
-export async function carryRecords(dataDirectory: string, clusterId: string, recovered: string): Promise<void> {
-  await carryLedger(dataDirectory, clusterId, recovered);
-}
-
-/** Without its ledger of the users file, the member would grant the whole file again, and revoke nothing. */
-async function carryLedger(dataDirectory: string, clusterId: string, recovered: string): Promise<void> {
+/** Copies the ledger of the users file, which the cluster has yet to take over if 0.11.0 has written it. */
+export async function carryRecords(dataDirectory: string, recovered: string): Promise<void> {
   const bytes = await readSmallFile(systemDisk, `${dataDirectory}/${LEDGER_PATH}`);
-  const ledger = bytes && parseObject(utf8Text(bytes));
-  if (ledger?.clusterId !== clusterId) return;
-  const { history } = (await IncarnationFile.open(systemDisk, recovered)).record;
   const path = `${recovered}/${LEDGER_PATH}`;
-  const text = JSON.stringify({ ...ledger, clusterId: history.clusterId });
-  await writeAtomically(systemDisk, path, `${path}.tmp`, utf8(`${text}\n`));
+  if (bytes !== undefined) await writeAtomically(systemDisk, path, `${path}.tmp`, bytes);
 }

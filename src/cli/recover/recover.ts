@@ -194,7 +194,7 @@ async function recoverFrom(
     console,
   );
   if (state !== stopped.state) await state.close();
-  await carryRecords(dataDirectory, cluster, places.lostData);
+  await carryRecords(dataDirectory, places.lostData);
   const run: Run = {
     places,
     memberId: idText(memberId),
