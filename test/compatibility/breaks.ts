@@ -36,4 +36,15 @@ export const BREAKS: readonly Break[] = [
   },
   { title: "A member and `recover` refuse a WAL that was cut short." },
   { title: "A member refuses a CRL file with a damaged PEM block." },
+
+  { title: "A caller on loopback can no longer set up authentication." },
+  {
+    title:
+      "An open cluster on a network address that Keelson chose needs `ALLOW_NONE_AUTHENTICATION=yes` at every start.",
+  },
+  { title: "A misplaced protection stops an existing member too." },
+  { title: "An empty root password variable founds no cluster." },
+  { title: "The cluster records what the users file has granted." },
+  { title: "The users file holds back a doubtful new prefix." },
+  { title: "An OIDC person who leaves the users file keeps the access of their groups." },
 ];
