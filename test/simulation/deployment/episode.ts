@@ -12,6 +12,7 @@ export class Episode {
   hadFault = false;
   hadWrongDns = false;
   hadStoreFault = false;
+  /** Clients wrote so fast that the WAL may have outrun the archiver's `--backup-hold-bytes`. */
   hadWriteBurst = false;
   hadRollback = false;
   /** A member's disk or memory was nearly used up, as its operating system sees it. */

@@ -108,7 +108,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
     limit: "A gap follows if a member catches up by a snapshot, or purges WAL that its archiver has not kept.",
     excuses: ["new timeline"],
     applies: ({ episode, size, setup: { features } }) =>
-      episode.hadWriteBurst || episode.hadCrowdedMember || features.has("disk") ||
+      episode.hadWriteBurst || episode.hadCrowdedMember ||
       (episode.hadAbsence && (size > 1 || episode.hadResize || features.has("bursts"))),
   },
   {
