@@ -13,8 +13,6 @@ export interface CaseDescription {
   readonly aliases?: readonly string[];
   /** Moves the case from `.ci/nightly` to `.ci/run`. It must be short, and depend on no race and no clock. */
   readonly isGate?: true;
-  /** Why the case is not in `.ci/run`. */
-  readonly nightly?: string;
   /** Moves the case to `.ci/release`, because it is slow and seldom fails. The value is the reason. */
   readonly release?: string;
   /** Checked, installed or built before the case starts. */

@@ -4,7 +4,7 @@
  * Invariants:
  *  1. A case that has started is never run again. Only the set-up of its requirements is tried twice.
  *  2. A case passes only if its own process reports so. A crash or a hang is a failure, and the next case still runs.
- *  3. Every case exported from a suite's `cases` folder runs: in the CI tier, unless it is marked `nightly` or `release`.
+ *  3. Every case exported from a suite's `cases` folder runs: each night, unless it is marked `isGate` or `release`.
  *  4. A case whose requirement is missing is reported as skipped. With KEELSON_NO_SKIP=1 it fails.
  *  5. A case is inconclusive only if it throws `TooSlow`, and a process was starved at that time. With KEELSON_CONCLUSIVE=1
  *     that fails the run.

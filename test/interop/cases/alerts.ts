@@ -302,7 +302,6 @@ interface Rule {
 export const alerts: Case = {
   name: "alerts",
   about: "promtool fires the right alerts of deploy/alerts.yml and of etcd's mixin, with static and Kubernetes labels",
-  nightly: "installs promtool",
   needs: [PROMTOOL, ...MIXIN_NEEDS],
   async run(context) {
     await executeOrThrow(PROMTOOL.path, ["check", "rules", ALERT_RULES]);

@@ -30,7 +30,6 @@ export const alertsCommon: Case = {
   isTimed: true,
   about:
     "a real Prometheus fires the tutorials' rules for a slow WAL, a lagging follower and a snapshot, and only then",
-  nightly: "needs Prometheus",
   needs: [PROMETHEUS, STRACE, ROOT_USER, goProgram("load")],
   async run(context) {
     // As in etcd, the client port of a new member serves nothing until the member has caught up. The metrics port does.

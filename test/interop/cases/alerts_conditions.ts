@@ -96,7 +96,6 @@ const BATCH_SIZE = 64;
 export const alertsConditions: Case = {
   name: "alerts_conditions",
   about: "each condition of a member fires exactly one alert of its severity, and a problem within five minutes",
-  nightly: "installs promtool",
   needs: [PROMTOOL],
   async run(context) {
     const cluster = await Cluster.start(context, THREE);

@@ -41,7 +41,6 @@ const FLAGS = ["--snapshot-count", "1000000", "--bcrypt-cost", "4", "--unsafe-no
 export const authLog: Case = {
   name: "auth_log",
   about: "logs of etcd 3.5, 3.6 and 3.7 full of users, roles, leases, alarms and members lead to etcd's database",
-  nightly: "needs older versions of etcd",
   needs: [goProgram("etcd-3.5"), goProgram("etcd-3.6")],
   async run(context) {
     const remarks: string[] = [];

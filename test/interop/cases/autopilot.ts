@@ -49,7 +49,6 @@ export const autopilotAdoption: Case = {
   name: "autopilot_adoption",
   about:
     "a cluster of etcd moves to --cluster-peers member by member, heals a wiped disk, and etcd takes a member back",
-  nightly: "restarts five members in turn",
   async run(context) {
     const cluster = new Cluster(context, THREE, SELF_MANAGED);
     const [m0, , m2] = cluster.members;

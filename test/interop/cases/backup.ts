@@ -13,7 +13,6 @@ const OPERATIONS = 250;
 export const backup: Case = {
   name: "backup",
   about: "etcd 3.5, 3.6 and 3.7 backed up under load; each opens what is restored, with equal hashes",
-  nightly: "needs older versions of etcd",
   needs: [goProgram("etcd-3.5"), goProgram("etcd-3.6")],
   async run(context) {
     const found: string[] = [];

@@ -25,7 +25,6 @@ export const backupStop: Case = {
 export const backupSidecar: Case = {
   name: "backup_sidecar",
   about: "one `backup run` follows etcd through a restore with the old ID, a forced cluster and SIGTERM",
-  nightly: "restarts etcd twice",
   run: outliveMember,
 };
 

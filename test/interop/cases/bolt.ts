@@ -30,7 +30,6 @@ const FILES = 5;
 export const bolt: Case = {
   name: "bolt",
   about: "database files of bbolt 1.3, 1.4 and 1.5 read here, and ours read, checked and written on there",
-  nightly: "needs three versions of bbolt",
   needs: VERSIONS.map(goProgram),
   async run(context) {
     const random = new SimulatedRandom(context.settings.seed);

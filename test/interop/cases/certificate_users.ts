@@ -27,7 +27,6 @@ const COMMANDS: readonly (readonly string[])[] = [
 export const certificateUsers: Case = {
   name: "certificate_users",
   about: "users who prove who they are by the common name of their certificate, over gRPC alone, as against etcd",
-  nightly: "slow, and guards no data",
   async run(context) {
     const authority = await Authority.create("authority");
     const write = (name: string, { certificate, key }: Identity) => {

@@ -42,7 +42,6 @@ async function hashAfterPut([program, ...words]: readonly string[], client: stri
 export const checksumLibrary: Case = {
   name: "checksum_library",
   about: "the library for CRC-32C needs no temporary directory, and a member without it warns once and hashes as etcd",
-  nightly: "its environments are rare",
   needs: [ROOT_USER, onPath("unshare"), onPath("python3")],
   async run(context) {
     if (process.arch !== "x64") throw new MissingRequirement("the filters are written for x86-64");

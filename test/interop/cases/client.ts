@@ -20,7 +20,6 @@ const deno = join(PROJECT_DIRECTORY, "node_modules/.bin/deno");
 export const clientInNode: Case = {
   name: "client_node",
   about: "our npm package, installed from a tarball in Node: over Connect, and over gRPC to etcd",
-  nightly: "needs the packaged client",
   async run(context) {
     const result = await runAll(context, ["node"]);
     await checkExtraCa(context);

@@ -10,7 +10,6 @@ const ROOT = { name: "root", password: "root's" };
 export const clusterAccess: Case = {
   name: "cluster_access",
   about: "users and roles of clusters of both programs: changed through any member, enforced by all, whoever leads",
-  nightly: "waits for many elections and timeouts",
   run: administer,
 };
 

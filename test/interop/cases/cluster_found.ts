@@ -16,7 +16,6 @@ const DOMAIN = "cluster.test";
 export const clusterFound: Case = {
   name: "cluster_found",
   about: "etcd and the server under test find each other by DNS, and by a registry; tools find them, too",
-  nightly: "waits for many elections and timeouts",
   async run(context) {
     requireRoot();
     const options = { bootstrap: "by flags", defaults: { wrapper: withNames(context, []) } } as const;

@@ -13,7 +13,6 @@ const FLAGS = ["--snapshot-count", "200", "--snapshot-catchup-entries", "20"];
 export const clusterMigrate: Case = {
   name: "cluster_migrate",
   about: "a cluster of etcd 3.6 moves to the server under test member by member, and back to 3.7 and 3.6, under load",
-  nightly: "needs older versions of etcd",
   needs: [goProgram("etcd-3.6")],
   run: migrate,
 };

@@ -28,7 +28,6 @@ const REQUESTS: readonly (readonly [path: string, request: unknown])[] = [
 export const clusterNoQuorum: Case = {
   name: "cluster_no_quorum",
   about: "what a member answers that the others have left alone",
-  nightly: "waits for many elections and timeouts",
   isTimed: true,
   async run(context) {
     const [etcd, subject] = await Promise.all([

@@ -21,7 +21,6 @@ const PAIRS: readonly (readonly [leader: Kind, follower: Kind])[] = [
 export const clusterSnapshot: Case = {
   name: "cluster_snapshot",
   about: "a follower, and a learner that is then promoted, catch up by snapshot from the other program, and replace it",
-  nightly: "needs older versions of etcd",
   needs: [goProgram("etcd-3.6")],
   async run(context) {
     const told: string[] = [];

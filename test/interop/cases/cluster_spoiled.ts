@@ -19,7 +19,6 @@ const PAIRS: readonly (readonly [leader: Kind, victim: Kind])[] = [["etcd", "sub
 export const clusterSpoiled: Case = {
   name: "cluster_spoiled",
   about: "a member whose database was changed behind its back is found out by members of the other program",
-  nightly: "waits for many elections and timeouts",
   async run(context) {
     const told: string[] = [];
     for (const [leader, victim] of PAIRS) told.push(await findOut(context, leader, victim));

@@ -25,14 +25,12 @@ const STEP_MS = 1000;
 export const clusterChecks: Case = {
   name: "cluster_checks",
   about: "a cluster with etcd over mutual TLS, under load: restarts and checks for corruption raise no alarm",
-  nightly: "waits for many elections and timeouts",
   run: mixed,
 };
 
 export const clusterTls: Case = {
   name: "cluster_tls",
   about: "a cluster over mutual TLS whose CAs, certificates and CRLs are exchanged under load",
-  nightly: "takes more than 20 s",
   run: rotate,
 };
 

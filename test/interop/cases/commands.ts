@@ -12,7 +12,6 @@ const TIMEOUT_MS = 300_000;
 export const commands: Case = {
   name: "commands",
   about: "our etcdctl beside the real one: outputs and exit codes of several hundred command lines",
-  nightly: "takes more than 30 s",
   async run(context) {
     const helps = await Promise.all([missingFrom("etcdctl"), missingFrom("etcdutl")]);
     const missing = helps.flatMap((help) => help.missing);

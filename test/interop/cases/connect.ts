@@ -6,7 +6,6 @@ import type { Case } from "../context.ts";
 export const connect: Case = {
   name: "connect",
   about: "@connectrpc/connect-node over its gRPC, gRPC-Web and Connect transports",
-  nightly: "slow, and guards no data",
   async run(context) {
     const server = await context.start("subject");
     const { code, stdout, stderr } = await execute(

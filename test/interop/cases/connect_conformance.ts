@@ -16,7 +16,6 @@ const ROUTES = ["router", "direct"];
 export const connectConformance: Case = {
   name: "connect_conformance",
   about: "Connect's conformance suite judges Connect, gRPC and gRPC-Web on our listener, run from the sources",
-  nightly: "builds the suite, and runs thousands of cases",
   needs: [goProgram("connectconformance")],
   isTimed: true,
   async run({ directory }) {

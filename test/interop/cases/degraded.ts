@@ -55,7 +55,6 @@ export const degradedDisk: Case = {
 export const degradedTwoDisks: Case = {
   name: "degraded_two_disks",
   about: "the same with two disks of five",
-  nightly: "takes more than 20 s",
   needs: MACHINES,
   isTimed: true,
   async run(context) {
@@ -70,7 +69,6 @@ export const degradedTwoDisks: Case = {
 export const degradedLeader: Case = {
   name: "degraded_leader",
   about: "a leader with a stalled disk also loses the link to one follower: no call fails at the other follower",
-  nightly: "takes more than 20 s",
   needs: MACHINES,
   isTimed: true,
   async run(context) {
@@ -95,7 +93,6 @@ export const degradedLink: Case = {
   name: "degraded_link",
   about:
     "a follower's links are reset, also during a stall, and lost for 4 s: no call fails, and no write is applied twice",
-  nightly: "takes more than 20 s",
   needs: MACHINES,
   isTimed: true,
   async run(context) {
@@ -119,7 +116,6 @@ export const degradedLink: Case = {
 export const degradedOneEnd: Case = {
   name: "degraded_link_one_end",
   about: "a reset reaches only one end of a follower's links: calls time out, but only there and only for seconds",
-  nightly: "takes more than 20 s",
   needs: MACHINES,
   isTimed: true,
   async run(context) {
@@ -163,7 +159,6 @@ export const degradedOneEnd: Case = {
 export const degradedBesideEtcd: Case = {
   name: "degraded_etcd",
   about: "the same faults beside etcd, as the leader and as the follower: no write is lost or applied twice",
-  nightly: "takes more than a minute",
   needs: MACHINES,
   isTimed: true,
   run: beside,

@@ -158,7 +158,7 @@ function caseOf(state: string, impairment: Impairment, variant: Variant): Case {
       ? { release: "measures etcd" }
       : isBalanced && hasTls !== (state === "full")
       ? { release: "the nightly tier has this state with or without TLS" }
-      : { nightly: "needs outside clients, and waits for a TTL" },
+      : {},
     needs: [
       ...[...MACHINES, goProgram("leaseholder"), JETCD, PYTHON_CLIENTS, NODE_ETCD3, PATRONI],
       { provide: () => void debianPackages() },
@@ -182,7 +182,6 @@ function caseOf(state: string, impairment: Impairment, variant: Variant): Case {
 export const exhaustedBehindGrpcPass: Case = {
   name: "exhausted_behind_grpc_pass",
   about: "with the manual's grpc_pass for a cluster, no put fails while a member is exhausted, and `status` reaches it",
-  nightly: "needs nginx and HAProxy, and outlasts nginx's fail_timeout",
   needs: [...MACHINES, NGINX.program, HAPROXY.program, goProgram("etcdctl")],
   async run(context) {
     const machines = await Machines.create(context, 3);

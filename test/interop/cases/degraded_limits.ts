@@ -39,7 +39,6 @@ export const degradedMemory: Case = {
   name: "degraded_memory",
   about:
     "a stall outlasts a member's memory: it stays within its limit, etcd's client moves on, and it recovers by itself",
-  nightly: "takes more than a minute",
   needs: [...MACHINES, MEMORY_CGROUP, goProgram("bystanders")],
   isTimed: true,
   async run(context) {
@@ -101,7 +100,6 @@ const BACKGROUND_MS = 5000;
 export const degradedPower: Case = {
   name: "degraded_power",
   about: "the power fails while a WAL's disk stalls: both releases and etcd catch up, and the backup restores",
-  nightly: "builds a release from the repository's history",
   needs: [...MACHINES, RELEASE],
   isTimed: true,
   async run(context) {

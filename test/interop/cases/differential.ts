@@ -34,7 +34,6 @@ export const differentialShort: Case = {
 export const differentialSmallCache: Case = {
   name: "differential_small_cache",
   about: "the same with large values and a cache of a few; no read blocks the member",
-  nightly: "runs the differential test a second time",
   isTimed: true,
   run(context) {
     const { subject, operations, port } = context.settings;
@@ -53,7 +52,6 @@ export const differentialSmallCache: Case = {
 export const differentialProxy: Case = {
   name: "differential_proxy",
   about: "the same by several clients through the gRPC proxy, in front of Keelson and of etcd, and with users",
-  nightly: "takes a minute",
   isTimed: true,
   async run(context) {
     const { subject, operations } = context.settings;

@@ -22,7 +22,6 @@ const TIMEOUT_MS = 300_000;
 export const documents: Case = {
   name: "documents",
   about: "every command of the pages on clusters, users and moving from etcd; the quick start's Go and Python",
-  nightly: "needs Python packages",
   needs: [PYTHON_CLIENTS],
   async run(context) {
     const programs = { etcd: programPath("server"), etcdctl: programPath("etcdctl") };

@@ -12,7 +12,6 @@ const WAITING = { timeoutMs: 90_000, pollMs: 200 };
 export const downgrade: Case = {
   name: "downgrade",
   about: "a member that goes back to etcd 3.6 as an operator would do it, and forward again: nothing is lost",
-  nightly: "needs older versions of etcd",
   needs: [goProgram("etcd-3.6")],
   async run(context) {
     await Promise.all((["SIGTERM", "SIGKILL"] as const).map((signal) => goBackAndForth(context, signal)));

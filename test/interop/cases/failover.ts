@@ -73,7 +73,6 @@ export const failover: Case = {
 export const failoverTwice: Case = {
   name: "failover_twice",
   about: "the same while two leaders in a row fail, and through a long freeze",
-  nightly: "takes more than 20 s",
   isTimed: true,
   run: (context) => disturb(context, DOUBLE_EVENTS),
 };

@@ -22,7 +22,6 @@ export const LONG_LOG = ["--snapshot-count", "1000000", "--snapshot-catchup-entr
 export const failoverBesideEtcd: Case = {
   name: "failover_etcd",
   about: "members change from etcd and back while leaders move, die and freeze: no write is lost or applied twice",
-  nightly: "takes more than a minute",
   isTimed: true,
   run: upAndBack,
 };

@@ -16,7 +16,6 @@ const PAUSE_MS = 20;
 export const unrelatedRoles: Case = {
   name: "unrelated_roles",
   about: "no put fails at any member while four clients of the leader add roles without a pause",
-  nightly: "outlasts the request timeout",
   isTimed: true,
   async run(context) {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);

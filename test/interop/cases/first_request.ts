@@ -23,7 +23,6 @@ const REFUSAL = /user name is empty/;
 export const firstRequest: Case = {
   name: "first_request",
   about: "a new cluster that is killed during its setup serves no anonymous request, and etcd replays the same entries",
-  nightly: "starts three members three times",
   async run(context) {
     writeFileSync(join(context.directory, "users.yaml"), USERS);
     writeFileSync(join(context.directory, "password"), "secret\n");

@@ -11,7 +11,6 @@ const LONG_FUNCTION_NAME = /(?:decode|apply|propose)[A-Z][a-z]+/;
 export const functionNames: Case = {
   name: "function_names",
   about: "a CPU profile of the executable names functions and private methods as the source does",
-  nightly: "guards no data",
   async run(context) {
     const server = await context.start("subject", ["--enable-pprof"]);
     const load = ["put", "--endpoint", server.endpoint, "--total", "2000", "--clients", "50"];

@@ -22,7 +22,6 @@ const PATH = "/metrics";
 export const h2spec: Case = {
   name: "h2spec",
   about: "the HTTP/2 and HPACK conformance suite on the client port",
-  nightly: "slow, and guards no data",
   async run(context) {
     // One check opens more streams than the server announces, and is skipped without a limit.
     const server = await context.start("subject", ["--max-concurrent-streams=1000"]);

@@ -240,7 +240,6 @@ async function expectNoIdsAsSubchart({ directory }: Context, release: Release): 
 export const helmChart: Case = {
   name: "helm_chart",
   about: "helm lint and the API server accept the chart; bad values are refused; the Secret is never replaced",
-  nightly: TIER_REASON,
   needs: [HELM, KUBECTL, API_SERVER],
   async run(context) {
     const release = await Release.prepare(context);
@@ -287,7 +286,6 @@ export const helmChart: Case = {
 export const helmPermissions: Case = {
   name: "helm_permissions",
   about: "a deployer who may list only the ConfigMaps that hold Helm's releases installs and scales the chart",
-  nightly: TIER_REASON,
   needs: [HELM, KUBECTL, API_SERVER],
   async run(context) {
     const release = await Release.prepare(context);

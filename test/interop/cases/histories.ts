@@ -26,7 +26,6 @@ import type { Case } from "../context.ts";
 import { programPath } from "../tools.ts";
 
 const RELEASED = "last-release";
-const NIGHTLY = "restarts members many times";
 const SINGLE = ["--cluster-size", "1"];
 /** Each poll starts a process, which takes CPU time from the members. */
 const BY_COMMAND = { pollMs: 500 };
@@ -75,7 +74,6 @@ async function shows(cluster: Cluster, codes: Record<number, string>, text: RegE
 export const historiesHeld: Case = {
   name: "histories_held",
   about: "an intact disk is held beside a reverted quorum; this release and the last read each other's hold",
-  nightly: NIGHTLY,
   needs: [RELEASE],
   async run(context) {
     const cluster = new Cluster(context, THREE, SELF_MANAGED);
@@ -99,7 +97,6 @@ export const historiesHeld: Case = {
 export const historiesKept: Case = {
   name: "histories_kept",
   about: "after a founder from before the growth has served alone, `resolve --keep` makes the held members serve",
-  nightly: NIGHTLY,
   async run(context) {
     const [sizeFile, founder] = ["size", "founder"].map((name) => join(context.directory, name));
     const cluster = new Cluster(context, THREE, { ...SELF_MANAGED, flags: ["--cluster-size-file", sizeFile] });
@@ -129,7 +126,6 @@ export const historiesKept: Case = {
 export const historiesEtcdutl: Case = {
   name: "histories_etcdutl",
   about: "a restore by etcdutl serves, although the backup holds an earlier restore with the same IDs and more entries",
-  nightly: NIGHTLY,
   async run(context) {
     const [store, snapshot] = ["store", "snapshot.db"].map((name) => join(context.directory, name));
     const flags = [...SINGLE, "--backup-to", `file://${store}`, "--backup-interval", "200ms"];
@@ -162,7 +158,6 @@ export const historiesEtcdutl: Case = {
 export const historiesTakenOver: Case = {
   name: "histories_taken_over",
   about: "--restore-if-empty restores the cluster that was made from a snapshot of one that etcd had founded",
-  nightly: NIGHTLY,
   async run(context) {
     const cluster = new Cluster(context, named("m0"), SELF_MANAGED);
     const [m0] = cluster.members;
@@ -203,7 +198,6 @@ export const historiesTakenOver: Case = {
 export const historiesLateNetwork: Case = {
   name: "histories_late_network",
   about: "reverted disks elect no leader if their peers and the backup become reachable only after their start",
-  nightly: NIGHTLY,
   async run(context) {
     const store = join(context.directory, "store");
     const from = `file://${store}`;
@@ -247,7 +241,6 @@ export const historiesLateNetwork: Case = {
 export const historiesWalVolume: Case = {
   name: "histories_wal_volume",
   about: "a member of a cluster heals when its WAL volume fails to mount, and again when that returns",
-  nightly: NIGHTLY,
   async run(context) {
     const volume = join(context.directory, "volume");
     const plans = [...named("m0", "m1"), { name: "m2", flags: ["--wal-dir", join(volume, "wal")] }];
@@ -270,7 +263,6 @@ export const historiesWalVolume: Case = {
 export const historiesSingle: Case = {
   name: "histories_single",
   about: "a single member waits for its WAL volume; --restore-from makes a copy that has one too, and its own backup",
-  nightly: NIGHTLY,
   async run(context) {
     const pathOf = (name: string, n: number) => join(context.directory, `${name}${n}`);
     const storeOf = (n: number) => `file://${pathOf("store", n)}`;

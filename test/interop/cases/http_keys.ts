@@ -49,7 +49,6 @@ function clients(): Record<string, (method: string, url: string, file?: string) 
 export const httpKeysClients: Case = {
   name: "http_keys_clients",
   about: "curl, wget, requests and fetch write, read and watch keys, directly and through nginx and HAProxy",
-  nightly: "needs two proxies and a Python package",
   needs: [
     ...["curl", "node"].map(onPath),
     WGET,
@@ -103,7 +102,6 @@ const INCREMENTS = 5;
 export const httpKeysCluster: Case = {
   name: "http_keys_cluster",
   about: "ETags and event IDs on three members, through a restart and a wipe; refusals, and their audit lines",
-  nightly: "takes more than 10 s",
   isTimed: true,
   async run(context) {
     const audit = join(context.directory, "audit.log");

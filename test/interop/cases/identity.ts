@@ -15,7 +15,6 @@ const DENIED = "permission denied";
 export const identity: Case = {
   name: "identity",
   about: "people of a real identity provider, and certificates by their URI, as users of etcd's own client",
-  nightly: "slow, and guards no data",
   async run(context) {
     const file = (name: string) => join(context.directory, name);
     const authority = await Authority.create("authority");

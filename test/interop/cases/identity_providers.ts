@@ -20,7 +20,6 @@ const WIKI = { clientId: "wiki", publicClient: true, redirectUris: ["http://loca
 export const identityKeycloak: Case = {
   name: "identity_keycloak",
   about: "the manual's Keycloak recipe admits a person who signs in, and refuses her token for another application",
-  nightly: "needs Keycloak",
   needs: [KEYCLOAK],
   async run(context) {
     const keycloak = await Keycloak.start(context, await writeCertificates(context));
@@ -55,7 +54,6 @@ export const identityKeycloak: Case = {
 export const identityKubernetes: Case = {
   name: "identity_kubernetes",
   about: "the manual's Kubernetes recipes load kube-apiserver's keys, and admit a real service-account token",
-  nightly: "needs the API server of Kubernetes",
   needs: [API_SERVER, KUBECTL],
   async run(context) {
     const files = await writeCertificates(context);

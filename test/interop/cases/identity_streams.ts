@@ -21,7 +21,6 @@ const RUN_MS = 4 * LIFE_MS;
 export const identityStreams: Case = {
   name: "identity_streams",
   about: "watches, leases, locks and elections through renewed OIDC tokens, new signing keys and a provider's outage",
-  nightly: "waits for several lifetimes of a token",
   needs: [goProgram("renewing")],
   isTimed: true,
   run: renew,

@@ -12,7 +12,6 @@ export const join: Case = {
   name: "join",
   about:
     "members that add themselves to a cluster of etcd, or of the server under test, killed at each step, under load",
-  nightly: "waits for many elections and timeouts",
   async run(context) {
     const told = [await grow(context, "etcd")];
     if (context.settings.isLong) told.push(await grow(context, "etcd-3.6"), await grow(context, "subject"));

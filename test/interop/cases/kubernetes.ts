@@ -14,7 +14,6 @@ import { SMALL_CACHE_FLAGS, withColdReads } from "../small_cache.ts";
 export const kubernetes: Case = {
   name: "kubernetes",
   about: "API servers of Kubernetes keep custom resources over mutual TLS, compact, and outlive a kill, as on etcd",
-  nightly: "needs the API server of Kubernetes",
   needs: [API_SERVER],
   run: (context) => compare(context, API_SERVER, false),
 };

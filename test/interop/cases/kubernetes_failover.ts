@@ -27,7 +27,6 @@ const STALLED_CREATION_MS_MAX = 3000;
 export const kubernetesFailover: Case = {
   name: "kubernetes_failover",
   about: "an API server that uses one follower, as under kubeadm, creates objects without an error while leaders die",
-  nightly: "needs the API server of Kubernetes",
   needs: [API_SERVER],
   isTimed: true,
   async run(context) {
@@ -49,7 +48,6 @@ export const kubernetesFailover: Case = {
 export const kubernetesStall: Case = {
   name: "kubernetes_stall",
   about: "the same, and without a pause, while the disk of its own member stalls, as a follower and as the leader",
-  nightly: "needs the API server of Kubernetes",
   needs: [API_SERVER, ...MACHINES],
   isTimed: true,
   async run(context) {

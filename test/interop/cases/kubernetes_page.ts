@@ -16,7 +16,6 @@ api /api/v1/namespaces/default/configmaps/theme | grep dark`;
 export const kubernetesPage: Case = {
   name: "kubernetes_page",
   about: "every command of docs/kube-apiserver.md; its API server compacts, and outlives a member",
-  nightly: "needs the API server of Kubernetes",
   needs: [API_SERVER],
   run: (context) =>
     runPage("docs/kube-apiserver.md", {

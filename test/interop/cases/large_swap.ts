@@ -14,7 +14,6 @@ const KEY_COUNT = 300;
 export const largeSwap: Case = {
   name: "large_swap",
   about: "a large database of etcd's is appended to without a rewrite, and etcd takes it back",
-  nightly: "writes a large database",
   needs: [goProgram("bbolt")],
   async run(context) {
     const { directory } = context;

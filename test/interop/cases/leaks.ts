@@ -29,7 +29,6 @@ export const leaksLong: Case = {
 export const leaksSeeded: Case = {
   name: "leaks_seeded",
   about: "the search for leaks finds each permission check that a changed executable skips",
-  nightly: "builds an executable",
   async run(context) {
     const commandWith = buildSeeded(join(context.directory, "build"), SEEDED_LEAKS);
     const results: string[] = [];

@@ -92,7 +92,6 @@ export const logout: Case = {
 export const logoutBesideEtcd: Case = {
   name: "logout_mixed",
   about: "beside etcd tokens work and logouts fail; after the upgrade they succeed, and etcd takes a member back",
-  nightly: "restarts a member as another program twice",
   run: upgradeAndReturn,
 };
 

@@ -95,7 +95,6 @@ const LOCKED_SIZE = 6.4e9;
 export const addressSpace: Case = {
   name: "address_space",
   about: "a member with front threads serves logins under `ulimit`, with locked memory, and in 39 bits of addresses",
-  nightly: "needs a C compiler",
   needs: [ROOT_USER, onPath("cc"), onPath("unshare")],
   async run(context) {
     const subject = commandOf(context, "subject");

@@ -13,7 +13,6 @@ export const members: Case = {
   name: "members",
   about:
     "members added, promoted, updated and removed, the leadership moved, and what members ask each other, as by etcd",
-  nightly: "waits for many elections and timeouts",
   async run(context) {
     const address = () => `127.0.0.1:${context.takePort()}`;
     const plans = ["m1", "m2", "m3", "m4"].map((name) => ({ name, endpoint: address(), peerAddress: address() }));

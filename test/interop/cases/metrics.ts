@@ -8,7 +8,6 @@ import { programPath } from "../tools.ts";
 export const metrics: Case = {
   name: "metrics",
   about: "every metric of etcd's: names, types, labels, buckets, and values after the same requests",
-  nightly: "slow, and guards no data",
   async run(context) {
     const servers = await context.startBoth(["--metrics=extensive", "--snapshot-count=20"]);
     await Promise.all(servers.map(sendRequests));

@@ -27,7 +27,6 @@ export const monitoring: Case = {
   isTimed: true,
   about:
     "a real Prometheus shows two healthy clusters truly, pages once for each real fault, and its advice ends the fault",
-  nightly: "needs Prometheus, and takes nine minutes",
   timeoutMs: 1_200_000,
   needs: [PROMETHEUS, ROOT_USER, onPath("unshare"), onPath("nsenter"), goProgram("traffic"), goProgram("judge")],
   async run(context) {

@@ -18,7 +18,6 @@ export const NODE_ETCD3: Requirement = {
 export const nodeClient: Case = {
   name: "etcd3",
   about: "the npm package etcd3: KV, leases, watches, locks, elections, STM",
-  nightly: "needs npm packages",
   needs: [NODE_ETCD3],
   async run(context) {
     const server = await context.start("subject");

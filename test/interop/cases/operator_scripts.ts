@@ -22,7 +22,6 @@ const FREE_FIELDS = ["planFile", "warnings"];
 export const operatorScripts: Case = {
   name: "operator_scripts",
   about: "operators' scripts get the same exit codes and JSON as from the last release",
-  nightly: "builds a release from the repository's history",
   needs: [RELEASE],
   async run(context) {
     const { subject } = context.settings;

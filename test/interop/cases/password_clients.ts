@@ -16,7 +16,6 @@ const RENEWAL_COUNT = 4;
 export const passwordClients: Case[] = Object.entries(COMMANDS).map(([client, command]) => ({
   name: `${client}_rolling_restart`,
   about: `${client} with a password keeps its lease and its watch through a rolling restart of a cluster with a secret`,
-  nightly: "needs an outside client, and waits for a lease's TTL",
   needs: [client === "jetcd" ? JETCD : NODE_ETCD3],
   isTimed: true,
   async run(context) {

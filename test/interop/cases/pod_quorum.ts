@@ -8,7 +8,6 @@ import type { Case } from "../context.ts";
 export const podQuorum: Case = {
   name: "pod_quorum",
   about: "`pod pre-upgrade` and `pod pre-stop` know whether a member can be spared, with authentication and NOSPACE",
-  nightly: "waits for elections and timeouts",
   isTimed: true,
   async run(context) {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);

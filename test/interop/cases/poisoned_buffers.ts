@@ -28,7 +28,6 @@ const DIFFERENTIAL_OPERATIONS = 2000;
 export const poisonedBuffers: Case = {
   name: "poisoned_buffers",
   about: "a build that overwrites released and uninitialized buffers serves the right bytes in every protocol",
-  nightly: "builds an executable, and takes a minute",
   isTimed: true,
   async run(context) {
     const executable = buildPoisoned(join(context.directory, "build"));

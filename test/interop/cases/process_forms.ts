@@ -12,7 +12,6 @@ import { SECCOMP } from "../seccomp.ts";
 export const signalForms: Case = {
   name: "signal_forms",
   about: "SIGUSR1 and SIGUSR2 are ignored, and SIGTERM ends process 1 in every state, as in etcd",
-  nightly: "guards no data",
   needs: [ROOT_USER, onPath("unshare")],
   async run(context) {
     if ((await execute("unshare", ["--pid", "--fork", "true"])).code !== 0) {

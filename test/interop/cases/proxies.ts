@@ -13,7 +13,6 @@ type Kind = "etcd" | "ours";
 export const proxies: Case = {
   name: "proxies",
   about: "gateway and grpc-proxy beside etcd's: the same clients through both, in front of both servers",
-  nightly: "slow, and guards no data",
   async run(context) {
     await compareRefusals();
     const lanes = await Promise.all(

@@ -9,7 +9,6 @@ const CLIENT_DIRECTORY = join(INTEROP_DIRECTORY, "clients", "python");
 export const pythonGateway: Case = {
   name: "etcd3gw",
   about: "the Python package etcd3gw over the JSON gateway",
-  nightly: "needs Python packages",
   needs: [PYTHON_CLIENTS],
   run: (context) => runScript(context, "gateway_client.py"),
 };
@@ -17,7 +16,6 @@ export const pythonGateway: Case = {
 export const pythonGrpc: Case = {
   name: "aetcd",
   about: "the Python package aetcd over grpcio",
-  nightly: "needs Python packages",
   needs: [PYTHON_CLIENTS],
   run: (context) => runScript(context, "grpc_client.py"),
 };
@@ -27,7 +25,6 @@ const HTTPX = pythonWith("httpx", "httpx==0.28.1", "h2==4.3.0");
 export const pythonHttpx: Case = {
   name: "http_httpx",
   about: "the Python package httpx gets the error of an upload that is refused early, on HTTP/2 and HTTP/1.1",
-  nightly: "needs Python packages",
   needs: [HTTPX],
   run: (context) => runScript(context, "httpx_client.py", HTTPX, ["--http-keys"]),
 };
@@ -35,7 +32,6 @@ export const pythonHttpx: Case = {
 export const pythonHttpxStreams: Case = {
   name: "http_httpx_streams",
   about: "httpx sends many uploads beside a watch on one HTTP/2 connection, and they wait for memory",
-  nightly: "needs Python packages",
   needs: [HTTPX],
   run: (context) => runScript(context, "httpx_streams.py", HTTPX, ["--max-buffered-bytes=16MiB"]),
 };

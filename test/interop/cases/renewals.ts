@@ -14,7 +14,6 @@ const LIFETIME_MS = 30_000;
 export const renewals: Case[] = [0, 2].map((frontCount) => ({
   name: frontCount === 0 ? "renewals" : "renewals_fronts",
   about: "each long-running command outlives its certificate and its CA, and the member warns until the renewal",
-  nightly: "waits for certificates to expire",
   run: (context) => renew(context, frontCount),
 }));
 

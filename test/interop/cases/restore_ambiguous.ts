@@ -6,7 +6,6 @@ import type { Case } from "../context.ts";
 export const restoreAmbiguous: Case = {
   name: "restore_ambiguous",
   about: "a founder that has agreed to restore waits if the backup no longer shows which cluster is current",
-  nightly: "slow, and guards no data",
   async run(context) {
     const from = `file://${context.directory}/backups`;
     const backup = ["--backup-to", from, "--backup-interval", "1s"];

@@ -10,7 +10,6 @@ import { type Case, type Context, expectMatch } from "../context.ts";
 export const secretFromCleartext: Case = {
   name: "secret_from_cleartext",
   about: "a cluster without TLS adopts a secret while it serves",
-  nightly: "restarts every member twice",
   async run(context) {
     const cluster = await Cluster.start(context, THREE);
     await cluster.createSecret();
@@ -30,7 +29,6 @@ export const secretFromCleartext: Case = {
 export const secretFromCertificates: Case = {
   name: "secret_from_certificates",
   about: "a cluster with certificates of its own adopts a secret while it serves",
-  nightly: "restarts every member twice",
   async run(context) {
     const cluster = new Cluster(context, THREE);
     const [clientCa, peerCa] = ["client-ca.crt", "peer-ca.crt"].map((name) => cluster.path(name));

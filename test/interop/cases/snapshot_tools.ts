@@ -18,7 +18,6 @@ const OPERATIONS = 1000;
 export const snapshotTools: Case = {
   name: "snapshot_tools",
   about: "snapshots saved, checked and restored, hashkv, defrag and migrate: etcd's tools and ours on the same files",
-  nightly: "takes more than 30 s",
   async run(context) {
     const files = await saveSnapshots(context);
     for (const file of files) await compareReports(context, file);

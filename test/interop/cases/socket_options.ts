@@ -40,7 +40,6 @@ const INTENDED: Record<string, Differences> = {
 export const socketOptions: Case = {
   name: "socket_options",
   about: "listening, accepted and dialed sockets have etcd's options, except for the listed differences",
-  nightly: "starts twenty processes, and seldom fails without an update of Bun",
   needs: [ROOT_USER],
   async run(context) {
     // One more difference: Go listens with Multipath TCP where the kernel has it. Such a socket hides most of its options.

@@ -9,7 +9,6 @@ import type { Server } from "../process.ts";
 export const space: Case = {
   name: "space",
   about: "the quota, its alarm, automatic compaction, maintenance calls, answered as by etcd",
-  nightly: "slow, and guards no data",
   async run(context) {
     const stories = Object.entries(STORIES);
     for (const [name, { flags, tell }] of stories) {

@@ -63,7 +63,6 @@ export const sseLibraries: Case = {
 export const sseExample: Case = {
   name: "sse_example",
   about: "the EventSource of docs/http.md resumes after a silent connection, a proxy's 502 and a restart",
-  nightly: "needs Chromium",
   async run(context) {
     const member = await context.start("subject", FLAGS);
     const page = await (await startBrowser(context, member))();

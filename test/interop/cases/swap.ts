@@ -23,7 +23,6 @@ export const swap: Case = {
   name: "swap",
   about:
     "one data directory worked on by etcd 3.5, 3.6, 3.7.1 or the newest 3.7 and by the server under test in turn: nothing is lost, users included",
-  nightly: "needs older versions of etcd",
   needs: ORIGINS.map(goProgram),
   async run(context) {
     const directories: string[] = [];

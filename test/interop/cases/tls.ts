@@ -63,7 +63,6 @@ const CLIENTS = [
 export const tls: Case = {
   name: "tls",
   about: "who is served and who is refused over TLS, by every flag and kind of certificate, as against etcd",
-  nightly: "starts twenty servers",
   async run(context) {
     const file: Files = (name) => join(context.directory, name);
     await writeCertificates(file);

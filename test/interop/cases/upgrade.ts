@@ -13,7 +13,6 @@ import type { Case, Context } from "../context.ts";
 export const upgrade: Case = {
   name: "upgrade",
   about: "a self-managing cluster of the last release with a backup upgrades under load, and goes back",
-  nightly: "builds a release from the repository's history",
   needs: [RELEASE],
   run: upAndBack,
 };

@@ -17,7 +17,6 @@ const PHASE_REVISION_COUNT = 50;
 export const upgradeClients: Case = {
   name: "upgrade_clients",
   about: "TypeScript clients of the last release lose nothing while a cluster is upgraded, and goes back",
-  nightly: "builds a release from the repository's history",
   isTimed: true,
   needs: [RELEASE],
   async run(context) {

@@ -11,7 +11,6 @@ import type { Case } from "../context.ts";
 export const upgradeJwts: Case = {
   name: "upgrade_jwts",
   about: "members of the last release and of this version accept each other's JWTs",
-  nightly: "builds a release from the repository's history",
   needs: [RELEASE],
   async run(context) {
     writeFileSync(join(context.directory, "key"), "0123456789abcdef".repeat(4));

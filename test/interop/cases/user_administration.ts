@@ -30,7 +30,6 @@ export const userAdministration: Case = {
   name: "user_administration",
   about:
     "watches of etcdctl, Go's client and etcd3, direct and through the gRPC proxy, while their user is provisioned again",
-  nightly: "needs npm packages",
   needs: [NODE_ETCD3],
   async run(context) {
     const server = await context.start("subject", ["--bcrypt-cost", "4"]);

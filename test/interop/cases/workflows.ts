@@ -8,7 +8,6 @@ const SHELLCHECK = fromConda("shellcheck", "shellcheck");
 export const workflows: Case = {
   name: "workflows",
   about: "actionlint accepts the GitHub workflows, and ShellCheck their commands",
-  nightly: "installs actionlint",
   needs: [ACTIONLINT, SHELLCHECK],
   async run() {
     // It also fails if it finds no workflow.

@@ -30,7 +30,6 @@ const MEMORY_SLACK = 200 << 20;
 export const bigRanges: Case = {
   name: "big_ranges",
   about: "30 clients ask for everything at once, some without reading: the limit holds, and all are served",
-  nightly: "transfers 2 GB",
   isTimed: true,
   async run(context) {
     const server = context.server();

@@ -16,7 +16,6 @@ const VALUE = "put during the stall";
 export const clusterDisks: Case = {
   name: "cluster_disks",
   about: "the leader's file system is frozen: it hands over, serves while it can, says so, and catches up",
-  nightly: "needs a loop device",
   needs: [ROOT_USER, onPath("mkfs.ext4"), onPath("fsfreeze")],
   async run(context) {
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE, "mkfs.ext4");

@@ -138,7 +138,6 @@ export const clusterIntruders: Case = {
   name: "cluster_intruders",
   about:
     "garbage, lies, floods and messages from the future at the peer ports: the cluster goes on, memory stays bounded",
-  nightly: "takes half a minute",
   async run(context) {
     const cluster = placeThree(context);
     await cluster.start();

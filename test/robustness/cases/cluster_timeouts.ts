@@ -10,7 +10,6 @@ const FLAGS = ["--election-timeout=10000", "--heartbeat-interval=200"];
 export const clusterTimeouts: Case = {
   name: "cluster_timeouts",
   about: "with a long election timeout, a leader that is paused for longer than the default one is not replaced",
-  nightly: "waits for a long election timeout",
   isTimed: true,
   async run(context) {
     const cluster = placeThree(context, { flags: FLAGS });

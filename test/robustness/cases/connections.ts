@@ -19,7 +19,6 @@ const SEGMENT_SIZE = 64_000_000;
 export const connections: Case = {
   name: "connections",
   about: "more connections than file descriptors: those beyond the bound are closed, the log still gets its files",
-  nightly: "slow, and guards no data",
   async run(context) {
     const server = context.server({ wrapper: withDescriptors(DESCRIPTORS) });
     await server.start();

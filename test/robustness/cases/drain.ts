@@ -25,7 +25,6 @@ const GRACE_MS = 600;
 export const drain: Case = {
   name: "drain",
   about: "SIGTERM and SIGINT under load: calls under way are answered, the exit is by signal, the restart clean",
-  nightly: "restarts a member three times under load",
   isTimed: true,
   async run(context) {
     const server = context.server();

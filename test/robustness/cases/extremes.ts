@@ -46,7 +46,6 @@ const ACCIDENT =
 export const extremes: Case = {
   name: "extremes",
   about: "numbers at the ends of int64 and malformed protobuf to every call on every door: answered, no crash",
-  nightly: "slow, and guards no data",
   async run(context) {
     const server = context.server();
     await server.start();

@@ -29,7 +29,6 @@ const FAULTS: Readonly<Record<string, string>> = {
 export const fronts: Case = {
   name: "fronts",
   about: "front threads share limits and what has come before, keep their port to themselves, and are supervised",
-  nightly: "front threads are tested in the nightly tier",
   isTimed: true,
   async run(context) {
     const served = await shareEverything(context);

@@ -41,7 +41,6 @@ const CROWDS: readonly Crowd[] = [
 export const guestCrowd: Case = {
   name: "guest_crowd",
   about: "guests are refused first: a service keeps its watch and lease, and another connects after the crowd",
-  nightly: "opens 15,000 connections",
   isTimed: true,
   async run(context) {
     const counts: string[] = [];

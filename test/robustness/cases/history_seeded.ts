@@ -64,7 +64,6 @@ const REVISION_MIN = 1000;
 export const historySeeded: Case = {
   name: "history_seeded",
   about: "the load of cluster_faults and the judge find each fault that a changed executable has",
-  nightly: "builds an executable",
   needs: [goProgram("traffic"), goProgram("judge")],
   async run(context) {
     check(PARTITIONS.length === 2, "a partition has been renamed");

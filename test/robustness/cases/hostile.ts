@@ -27,7 +27,6 @@ const BUFFERED_IDLE_MAX = 64 << 10;
 export const hostile: Case = {
   name: "hostile",
   about: "bombs, malformed requests, stalled and vanishing clients: the others go on, and all memory is released",
-  nightly: "takes a minute, and guards no data",
   isTimed: true,
   async run(context) {
     const server = context.server();

@@ -21,7 +21,6 @@ const ATTACK_MS = 3000;
 export const hostileTable: Case = {
   name: "hostile_table",
   about: "clients that flood, never read, trickle or stay silent, over every protocol: one table",
-  nightly: "takes two to three minutes",
   // The member runs at a higher priority, which would starve another case.
   isTimed: true,
   async run(context) {

@@ -38,7 +38,6 @@ interface Cost {
 export const inputCosts: Case = {
   name: "input_costs",
   about: "each input costs linear time, and blocks the core thread only briefly",
-  nightly: "sends thousands of large requests",
   async run(context) {
     const subjects = await Promise.all([start(context, 0), start(context, 2)]);
     const costs: Cost[] = [];

@@ -70,7 +70,6 @@ export const snapshotSpace: Case = {
   name: "snapshot_space",
   about:
     "a follower without space for a snapshot refuses it and lives; with space it gets it compressed, and appends to it",
-  nightly: "waits for the sender's retries",
   async run(context) {
     requireNamespaces();
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);

@@ -17,7 +17,6 @@ const LOSSY_ROUNDS = 30;
 export const lostWrite: Case = {
   name: "lost_write",
   about: "a server that loses acknowledged writes in one run of two fails the CI script in that run, and only in that",
-  nightly: "tests the CI script, not the product",
   async run(context) {
     const { directory, settings } = context;
     mkdirSync(join(directory, ".ci"));

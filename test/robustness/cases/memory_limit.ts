@@ -14,7 +14,6 @@ const ALL = { key: bytes("/"), rangeEnd: bytes("0") };
 export const memoryLimit: Case = {
   name: "memory_limit",
   about: "a member fills a cgroup of 256 MiB, refuses puts, restarts in it, and recovers by a delete and a compaction",
-  nightly: "needs a memory cgroup, and writes 400 MB",
   needs: [MEMORY_CGROUP],
   async run(context) {
     const cgroup = new MemoryCgroup(LIMIT, `keelson-memory-limit-${context.settings.port}`);

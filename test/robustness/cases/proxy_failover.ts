@@ -10,7 +10,6 @@ import { type Case, check } from "../context.ts";
 export const proxyFailover: Case = {
   name: "proxy_failover",
   about: "an idle gRPC proxy leaves each member that is partitioned or hangs, and its watch and lease continue",
-  nightly: "waits for elections and health checks",
   isTimed: true,
   async run(context) {
     const network = await ProxiedNetwork.start(context, CLUSTER_SIZE, (member) => cluster.members[member].runningPid);

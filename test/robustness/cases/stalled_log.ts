@@ -12,7 +12,6 @@ const PUT_COUNT = 20;
 export const stalledLog: Case = {
   name: "stalled_log",
   about: "the file system of all logs is frozen: calls succeed, and the logs are complete after a stop",
-  nightly: "needs a loop device",
   needs: [ROOT_USER, onPath("mkfs.ext4"), onPath("fsfreeze")],
   async run(context) {
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE, "mkfs.ext4");

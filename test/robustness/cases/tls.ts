@@ -24,7 +24,6 @@ const CERTIFICATELESS = 500;
 export const tls: Case = {
   name: "tls",
   about: "thousands of unfinished handshakes, damaged records, clients without certificates: bounded, others served",
-  nightly: "waits twice for the timeout of a handshake",
   isTimed: true,
   async run(context) {
     const target = await start(context);

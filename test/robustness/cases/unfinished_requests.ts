@@ -44,7 +44,6 @@ const USER_ADDRESS = "127.0.0.1";
 export const unfinishedRequests: Case = {
   name: "unfinished_requests",
   about: "10,000 unfinished uploads or heads stay within the memory limit, and a user at their address is served",
-  nightly: "opens 30,000 connections",
   isTimed: true,
   async run(context) {
     const rows = [["uploads", "https"], ["heads", "http"], ["gRPC uploads", "http"]] as const;
@@ -74,7 +73,6 @@ export const unfinishedShapes: Case = {
 export const unfinishedOneAddress: Case = {
   name: "unfinished_one_address",
   about: "a user is served beside unfinished Connect uploads from its own address",
-  nightly: "opens 1,250 connections",
   isTimed: true,
   async run(context) {
     // The member holds too little of these uploads to close their connections, so they stay open.

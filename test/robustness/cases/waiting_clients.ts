@@ -18,7 +18,6 @@ const SERVED_MS_MAX = 240_000;
 export const waitingClients: Case = {
   name: "waiting_clients",
   about: "bursts of large requests and responses exceed the buffer budget: they wait, and none is refused",
-  nightly: "slow, and guards no data",
   async run(context) {
     return `peak ${await burst(context, 0)} of ${megabytes(BUDGET)}, with front threads ${await burst(context, 2)}`;
   },
@@ -28,7 +27,6 @@ export const stalledClients: Case = {
   name: "stalled_clients",
   about:
     "clients that stop reading or sending are cut off once others wait for their memory, and a paused watcher is not",
-  nightly: "waits for three stalls of 10 s",
   isTimed: true,
   async run(context) {
     await Promise.all([0, 2].map((frontCount) => stall(context, frontCount)));

@@ -8,7 +8,7 @@
  * `sim:compiled` applies the simulation's rewrites to a copy of `src` in `.cache/compiled_simulation`, and compiles
  * that with the executable's options. The compiler checks its types, so a rewrite and a replacement in
  * `test/simulation/os` must be type-correct. Both runs of a seed together take about 2.5 s for members, 12 s for a
- * deployment and 1.5 s for programs. The nightly step, which takes new seeds, therefore needs about 13 minutes on two
+ * deployment and 1.5 s for programs. The nightly job therefore needs about 13 minutes on two
  * cores.
  *
  * For a seed that differs, the command prints the first different line and keeps both stories. Either the compiler is

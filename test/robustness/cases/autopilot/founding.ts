@@ -9,7 +9,7 @@ import { Deployment } from "../../pods/deployment.ts";
 import { Tool } from "../../tool.ts";
 
 const FAKETIME = fromConda("libfaketime", "faketime");
-const COMMON = { nightly: "starts many processes, and waits for refusals", needs: [ROOT_USER] };
+const COMMON = { needs: [ROOT_USER] };
 /** Several rounds of the autopilot, in which something must not happen. */
 const QUIET_MS = 3000;
 const UNRESOLVED = /a new cluster needs|none of --cluster-peers resolves to this machine/;
