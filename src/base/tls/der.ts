@@ -39,6 +39,11 @@ export class DerReader {
     return this.#position === this.#bytes.length;
   }
 
+  /** The bytes that have not been read. */
+  get rest(): Uint8Array {
+    return this.#bytes.subarray(this.#position);
+  }
+
   /** The tag of the next value; undefined at the end. */
   get nextTag(): number | undefined {
     return this.#bytes[this.#position];

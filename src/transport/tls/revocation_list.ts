@@ -1,6 +1,9 @@
 import { DerError, DerReader, readSerialNumber, Tag } from "../../base/tls/der.ts";
 import { pemBlocksIn } from "../../base/tls/pem.ts";
 
+/** Whatever is skipped could be a CRL, whose certificates would then be accepted. */
+const MIXED_ENCODINGS = "the file mixes binary data and text; convert each CRL to PEM, and join those";
+
 /**
  * Returns the serial numbers in all CRLs of a file (DER or PEM), as `readSerialNumber` formats them. As in etcd, the
  * signature, dates and issuer are not checked, since the operator supplies the file. Throws a DerError.
@@ -10,6 +13,7 @@ export function readRevocationList(file: Uint8Array): ReadonlySet<string> {
   for (const der of file[0] === Tag.SEQUENCE ? [file] : pemListsIn(file)) {
     const lists = new DerReader(der);
     do addSerialNumbers(lists.enter(Tag.SEQUENCE), revoked); while (lists.nextTag === Tag.SEQUENCE);
+    if (new TextDecoder().decode(lists.rest).trim() !== "") throw new DerError(MIXED_ENCODINGS);
   }
   return revoked;
 }
@@ -31,6 +35,8 @@ function addSerialNumbers(list: DerReader, revoked: Set<string>): void {
  * whatever its label says, since it may be a CRL whose certificates would be accepted again.
  */
 function pemListsIn(file: Uint8Array): Uint8Array[] {
+  // Every CRL in DER has object identifiers, and no text has their tag.
+  if (file.includes(Tag.OBJECT_ID)) throw new DerError(MIXED_ENCODINGS);
   const lists = pemBlocksIn(new TextDecoder().decode(file)).flatMap(({ label, der }, index) => {
     if (der === undefined) throw new DerError(`PEM block ${index + 1} is incomplete or damaged`);
     return label === "X509 CRL" ? [der] : [];

@@ -105,6 +105,16 @@ describe("a revocation list", () => {
     expect(() => readRevocationList(Buffer.from(a.certificate))).toThrow("has no CRL");
   });
 
+  test("is not skipped in a file that mixes DER and PEM", async () => {
+    const issued = await authority.issue("a");
+    const der = await authority.revoke(issued);
+    const [pem, newline] = [Buffer.from(pemOf(der)), Buffer.from("\n")];
+    for (const parts of [[der, pem], [pem, der], [der, newline, der]]) {
+      expect(() => readRevocationList(Buffer.concat(parts))).toThrow("mixes binary data and text");
+    }
+    expect(readRevocationList(Buffer.concat([der, newline]))).toEqual(new Set([issued.serialNumber]));
+  });
+
   test("may be empty", async () => {
     expect(readRevocationList(await authority.revoke())).toEqual(new Set());
   });
