@@ -43,7 +43,7 @@ lock_checkout() {
 }
 
 apt_install() {
-  dpkg-query --show --showformat '${db:Status-Status}\n' "$@" 2>&1 | grep -qvx installed || return 0
+  dpkg --status "$@" >/dev/null 2>&1 && return
   set_up apt-get update && set_up apt-get install -y --no-install-recommends "$@"
 }
 
@@ -59,10 +59,11 @@ with_fronts() { ETCD_FRONT_THREADS=2 "$@"; }
 on_deno() { interop --subject "$PWD/node_modules/.bin/deno run -A $PWD/src/main.ts" "$@"; }
 
 # Prints the path of the file that users download, whose machine code differs slightly from that of dist/keelson. The
-# release is built first, unless that of this commit exists.
+# release is built first, unless that of this commit and these sources exists.
 released_executable() {
-  local directory
-  directory=$PWD/.cache/ci/released/$(git rev-parse HEAD)
+  local subject directory
+  subject=$(results subject) || return
+  directory=$PWD/.cache/ci/released/${subject// /-}
   if [ ! -e "$directory/keelson" ] || [ ! -e dist/release/SHA256SUMS ]; then
     { apt_install libc6-arm64-cross qemu-user-static && npm run --silent release; } >&2 &&
       rm -rf "${directory%/*}" && mkdir -p "$directory" &&
@@ -132,13 +133,13 @@ job() {
     return
   fi
   is_chosen "$1" || return 0
-  local subject verdict=passed
-  if ! { install_packages && subject=$(results subject); }; then
+  local id=${script##*/}/$1
+  # The run counts as failed until it has passed, so that an interruption hides no failure.
+  if ! { install_packages && results begin "$id" "$CI_SEED"; }; then
     failed+=("$1")
     return 1
   fi
-  KEELSON_CONCLUSIVE=1 step "$@" || verdict=failed
-  results record "${script##*/}/$1" $verdict "$CI_SEED" "$subject" || failed+=("$1")
+  KEELSON_CONCLUSIVE=1 step "$@" && { results pass "$id" || failed+=("$1"); }
 }
 
 indent() { sed 's/^/    /'; }

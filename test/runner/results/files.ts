@@ -24,11 +24,20 @@ const RUN = v.strictObject({
 /** The jobs that the scripts list, and those that are gone but have left an open failure. */
 export function readJobs(): Job[] {
   return (Object.keys(TIERS) as Tier[]).flatMap((tier) => {
-    const listed = execFileSync("bash", [join(SCRIPTS, tier), "--list"], { encoding: "utf8" }).trim().split("\n");
+    const listed = listedIn(tier);
     const recorded = globSync(`${tier}/*.jsonl`, { cwd: RESULTS }).map((path) => basename(path, ".jsonl"));
     return [...new Set([...listed, ...recorded])].map((name) => ({ tier, name, runs: readRuns(tier, name) }))
       .filter((job) => listed.includes(job.name) || openFailuresOf(job).length > 0);
   });
+}
+
+/** Reads only the file of the job `TIER/NAME`. Undefined if there is no such job. */
+export function readJob(id: string): Job | undefined {
+  const tier = (Object.keys(TIERS) as Tier[]).find((known) => id.startsWith(`${known}/`));
+  if (tier === undefined) return undefined;
+  const name = id.slice(tier.length + 1);
+  const isKnown = listedIn(tier).includes(name) || existsSync(pathOf(tier, name));
+  return isKnown ? { tier, name, runs: readRuns(tier, name) } : undefined;
 }
 
 export function writeJob({ tier, name, runs }: Job): void {
@@ -37,8 +46,8 @@ export function writeJob({ tier, name, runs }: Job): void {
   writeFileSync(path, runs.map((run) => `${JSON.stringify(run)}\n`).join(""));
 }
 
-export function parseRun(value: unknown): Run {
-  return v.parse(RUN, value);
+function listedIn(tier: Tier): string[] {
+  return execFileSync("bash", [join(SCRIPTS, tier), "--list"], { encoding: "utf8" }).trim().split("\n");
 }
 
 function readRuns(tier: Tier, name: string): Run[] {
@@ -46,7 +55,7 @@ function readRuns(tier: Tier, name: string): Run[] {
   if (!existsSync(path)) return [];
   try {
     return readFileSync(path, "utf8").split("\n").filter((line) => line.trim() !== "")
-      .map((line) => parseRun(JSON.parse(line)));
+      .map((line) => v.parse(RUN, JSON.parse(line)));
   } catch (error) {
     throw new Error(`cannot read ${path}: ${(error as Error).message}`);
   }

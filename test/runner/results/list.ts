@@ -10,7 +10,9 @@ export function statusOf(jobs: readonly Job[], sources: string): Status {
   const width = Math.max(...jobs.map((job) => idOf(job).length));
   const rows = jobs.map((job) => `${idOf(job).padEnd(width)}  ${stateOf(job, sources)}`);
   const open = jobs.flatMap((job) =>
-    openFailuresOf(job).map((run) => `open failure: ${idOf(job)} ${whenOf(run)}, seed ${run.seed}`)
+    openFailuresOf(job).map(({ run, number }) =>
+      `open failure: ${idOf(job)} ${number}, ${whenOf(run)}, seed ${run.seed}`
+    )
   );
   const missing = missingAmong(jobs, sources);
   const neededCount = jobs.filter(({ tier }) => TIERS[tier].mustPass).length;
@@ -18,7 +20,7 @@ export function statusOf(jobs: readonly Job[], sources: string): Status {
     ...[...Map.groupBy(missing, ({ tier }) => tier)].map(([tier, ofTier]) =>
       `to run what is missing: .ci/${tier} ${ofTier.map(({ name }) => name).join(" ")}`
     ),
-    ...open.length > 0 ? ['to close a failure: .ci/status explain TIER/JOB "its cause, and its fix"'] : [],
+    ...open.length > 0 ? ['to close a failure: .ci/status explain TIER/JOB N "its cause, and its fix"'] : [],
   ];
   const isReleasable = missing.length === 0 && open.length === 0;
   const summary = `${isReleasable ? "ready" : "not ready"} for a release: ${neededCount - missing.length} of ` +

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { readJobs } from "./files.ts";
 import { statusOf } from "./list.ts";
-import { type Job, type Run, type Tier, withExplanation, withRun } from "./runs.ts";
+import { type Job, type Run, type Tier, withExplanation, withPass, withRun } from "./runs.ts";
 
 const run = (verdict: Run["verdict"], sources: string): Run => (
   { verdict, sources, commit: `${sources}-commit`, seed: 7, date: "2030-01-01" }
@@ -34,22 +34,28 @@ test.each(["nightly", "search"] as const)(
   (tier) => {
     const repeated = job(tier, run("failed", "old"), run("passed", "old"), run("passed", "new"));
     expect(statusOf([repeated], "new").lines).toContain(
-      `open failure: ${tier}/job at old-commit on 2030-01-01, seed 7`,
+      `open failure: ${tier}/job 1, at old-commit on 2030-01-01, seed 7`,
     );
-    expect([isReleasable(repeated), isReleasable(withExplanation(repeated, "fixed")!)]).toEqual([false, true]);
+    expect([isReleasable(repeated), isReleasable(withExplanation(repeated, 1, "fixed")!)]).toEqual([false, true]);
   },
 );
 
-test("an explanation closes one failure, and is no pass", () => {
-  const explained = withExplanation(job("search", run("failed", "new"), run("failed", "new")), "fixed")!;
-  expect([isReleasable(explained), isReleasable(withExplanation(explained, "fixed")!)]).toEqual([false, true]);
-  expect(isReleasable(withExplanation(job("nightly", run("failed", "new")), "fixed")!)).toBe(false);
-  expect(withExplanation(job("nightly", run("passed", "new")), "fixed")).toBeUndefined();
+test("an explanation closes the failure with its number, and is no pass", () => {
+  const explained = withExplanation(job("search", run("failed", "old"), run("failed", "new")), 2, "fixed")!;
+  expect(explained.runs.map(({ explanation }) => explanation)).toEqual([undefined, "fixed"]);
+  expect([isReleasable(explained), isReleasable(withExplanation(explained, 1, "fixed")!)]).toEqual([false, true]);
+  expect(withExplanation(explained, 2, "again")).toBeUndefined();
+  expect(isReleasable(withExplanation(job("nightly", run("failed", "new")), 1, "fixed")!)).toBe(false);
 });
 
-test("a run on new sources drops the earlier passes and the explained failures", () => {
-  const earlier = withExplanation(job("nightly", run("failed", "old"), run("passed", "old")), "fixed")!;
-  expect(withRun(earlier, run("passed", "new")).runs).toEqual([run("passed", "new")]);
+test("a run on new sources drops the earlier passes, and keeps the explanations", () => {
+  const earlier = withExplanation(job("nightly", run("failed", "old"), run("passed", "old")), 1, "fixed")!;
+  expect(withRun(earlier, run("passed", "new")).runs).toEqual([earlier.runs[0], run("passed", "new")]);
+});
+
+test("a pass replaces only the run that has just begun", () => {
+  const { runs } = withPass(job("nightly", run("failed", "new"), run("failed", "new")));
+  expect(runs.map(({ verdict }) => verdict)).toEqual(["failed", "passed"]);
 });
 
 test("the committed results can be read, and each job has its step", () => {

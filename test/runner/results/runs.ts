@@ -2,13 +2,14 @@
 
 /** What a run has tested. */
 export interface Subject {
-  /** A hash of the inputs of the build. Results hold for as long as it stays the same. */
+  /** A hash of all that is built or shipped. Results hold for as long as it stays the same. */
   readonly sources: string;
   /** It ends with "+" if the checkout had changes. */
   readonly commit: string;
 }
 
 export interface Run extends Subject {
+  /** A run that has not ended, or was interrupted, has failed. */
   readonly verdict: "passed" | "failed";
   readonly seed: number;
   readonly date: string;
@@ -36,23 +37,34 @@ export interface Job {
   readonly runs: readonly Run[];
 }
 
+/** A failed run, with its number among the job's failures. Those are never dropped, so the number stays the same. */
+export interface Failure {
+  readonly run: Run;
+  readonly number: number;
+}
+
 /** A later pass closes no failure, and neither does a change of the sources: a lost write may show in only one run. */
-export function openFailuresOf({ tier, runs }: Job): Run[] {
-  return runs.filter(({ verdict, explanation }) =>
-    TIERS[tier].mayBeUnsafe && verdict === "failed" && explanation === undefined
-  );
+export function openFailuresOf({ tier, runs }: Job): Failure[] {
+  return runs.filter(({ verdict }) => TIERS[tier].mayBeUnsafe && verdict === "failed")
+    .map((run, index) => ({ run, number: index + 1 }))
+    .filter(({ run }) => run.explanation === undefined);
 }
 
-/** Adds a run. Of the earlier ones, the open failures stay, and the others only if they have tested the same sources. */
+/** Adds a run. The earlier passes stay only if they have tested the same sources, and so do the failures of a report. */
 export function withRun(job: Job, run: Run): Job {
-  const open = openFailuresOf(job);
-  const kept = job.runs.filter((earlier) => earlier.sources === run.sources || open.includes(earlier));
-  return { ...job, runs: [...kept, run] };
+  const isKept = ({ verdict, sources }: Run): boolean =>
+    sources === run.sources || (verdict === "failed" && TIERS[job.tier].mayBeUnsafe);
+  return { ...job, runs: [...job.runs.filter(isKept), run] };
 }
 
-/** Closes the oldest open failure. Undefined if the job has none. */
-export function withExplanation(job: Job, explanation: string): Job | undefined {
-  const [failure] = openFailuresOf(job);
+/** Turns the last run, which was recorded as failed when it began, into a pass. */
+export function withPass(job: Job): Job {
+  return { ...job, runs: job.runs.with(-1, { ...job.runs.at(-1)!, verdict: "passed" }) };
+}
+
+/** Closes a failure. Undefined if no open one has this number. */
+export function withExplanation(job: Job, number: number, explanation: string): Job | undefined {
+  const failure = openFailuresOf(job).find((open) => open.number === number)?.run;
   return failure && { ...job, runs: job.runs.map((run) => run === failure ? { ...run, explanation } : run) };
 }
 
