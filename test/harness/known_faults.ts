@@ -17,6 +17,10 @@ export const KNOWN_FAULTS = {
     file: "interop/cases/degraded.ts",
     symptom: "Calls at a follower time out after only one end of its connections was reset.",
   },
+  "A token expires early": {
+    file: "simulation/world/failovers.ts",
+    symptom: "The client of a member that has crashed, or has caught up by a snapshot, must log in again.",
+  },
   "Watches that resume with a new token": {
     file: "interop/cases/identity_streams.ts",
     symptom: "A compaction cancels the watches of Go's client while they resume.",

@@ -6,7 +6,7 @@ import { KNOWN_FAULTS } from "../harness/known_faults.ts";
 const PAGE = readFileSync("docs/reference/known-limits.md", "utf8");
 const SOURCES = globSync("**/*.ts", { cwd: "test" }).filter((file) => !file.endsWith(".test.ts"))
   .map((file) => ({ file, text: readFileSync(`test/${file}`, "utf8") }));
-const TOLERANCE = /(?:expectedFailureOf\(|expectFailure\(|knownFault:)\s*"([^"]+)"/g;
+const TOLERANCE = /(?:expectedFailureOf\(|expectFailure\(|knownFault:|the known fault)\s*"([^"]+)"/g;
 
 test.each(Object.keys(KNOWN_FAULTS))("the manual states the limit %j", (title) => {
   expect(PAGE.includes(`\n### ${title}\n`)).toBe(true);

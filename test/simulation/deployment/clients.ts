@@ -111,7 +111,6 @@ export class Clients {
 
   async #writeBulk({ keySize, valueSize, keyCount, putsPerTransaction }: Bulk): Promise<void> {
     if (this.restCount > 0) return;
-    this.#site.episode.hadWriteBurst = true;
     const first = this.#random.below(keyCount);
     const success = Array.from({ length: Math.min(putsPerTransaction, keyCount) }, (_, i) => ({
       request_put: {

@@ -12,6 +12,7 @@ export class Episode {
   hadFault = false;
   hadWrongDns = false;
   hadStoreFault = false;
+  hadArchiverKill = false;
   /** Clients wrote so fast that the WAL may have outrun the archiver's `--backup-hold-bytes`. */
   hadWriteBurst = false;
   hadRollback = false;

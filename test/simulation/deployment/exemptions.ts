@@ -1,6 +1,7 @@
 /**
  * Every reason for which a check may let the product fail. Each is a limit that the manual states, and applies by what the
- * simulation has done: never by what the product prints or stores, or a wrong product would excuse itself.
+ * simulation has done: never by what the product prints or stores, or a wrong product would excuse itself. Only
+ * `hadCrowdedMember` depends on the product, by the space that it takes; it excuses no loss and no lasting refusal.
  *
  * A check that lacks its precondition is skipped where it stands, such as a restore to a time that no backup need cover.
  * `minimums.ts` notices one that is always skipped.
@@ -107,9 +108,12 @@ export const EXEMPTIONS: readonly Exemption[] = [
     section: "backup.md#timelines",
     limit: "A gap follows if a member catches up by a snapshot, or purges WAL that its archiver has not kept.",
     excuses: ["new timeline"],
-    applies: ({ episode, size, setup: { features } }) =>
-      episode.hadWriteBurst || episode.hadCrowdedMember ||
-      (episode.hadAbsence && (size > 1 || episode.hadResize || features.has("bursts"))),
+    applies({ episode, size, setup: { features, bulk } }) {
+      const purgesFast = features.has("bursts") || bulk !== undefined;
+      const mayCatchUp = episode.hadAbsence && (size > 1 || episode.hadResize);
+      const mayPurge = purgesFast && (episode.hadAbsence || episode.hadArchiverKill);
+      return mayCatchUp || mayPurge || episode.hadWriteBurst || episode.hadCrowdedMember;
+    },
   },
   {
     section: "consistency.md#what-a-timeout-means",

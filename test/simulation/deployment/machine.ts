@@ -2,6 +2,7 @@
 
 import { utf8 } from "../../../src/base/bytes.ts";
 import { type CommandResult, Computer, type Process, resultOf, startCommand } from "../os/mod.ts";
+import { AMPLE_SIZE } from "./setup.ts";
 import type { Site } from "./site.ts";
 
 export const DATA_DIRECTORY = "/data/keelson";
@@ -156,8 +157,10 @@ export class Machine {
     const { setup } = this.#site;
     if (!setup.features.has("backup")) return [];
     if (this.onlyReadsBackup) return ["--restore-from", BACKUP_URL];
+    // A burst may exceed the limit. The bulk writer would always do so, and no gap of the backup could then be judged.
+    const holdSize = setup.bulk === undefined ? 1_000_000 : AMPLE_SIZE;
     return [
-      ...["--backup-to", BACKUP_URL, "--backup-interval", "2s", "--backup-hold-bytes", "1000000"],
+      ...["--backup-to", BACKUP_URL, "--backup-interval", "2s", "--backup-hold-bytes", `${holdSize}`],
       ...setup.hasShortRetention
         ? ["--backup-base-interval", `${BASE_INTERVAL_MS}ms`, "--backup-retention", `${RETENTION_MS}ms`]
         : [],

@@ -146,7 +146,7 @@ class Failovers {
     for (const writer of this.#writers) writer.isResting = true;
     this.#wait(RECOVERY_MS - CALM_MS);
     for (const writer of this.#writers) {
-      // A crash, a snapshot or a new password may have ended the token.
+      // A new password ends the token. So may a crash or a snapshot, by the known fault "A token expires early".
       if (this.#judge.isFaulty(writer.machine)) writer.forgetToken();
       writer.isResting = false;
     }

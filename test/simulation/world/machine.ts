@@ -365,7 +365,7 @@ export class Machine {
     this.diskState.stalledUntilMs = 0;
   }
 
-  /** Every third machine stands for a release that does not compress snapshots. */
+  /** Every third machine stands for etcd, which does not compress snapshots. */
   get #compresses(): boolean {
     return this.name.charCodeAt(this.name.length - 1) % 3 !== 0;
   }

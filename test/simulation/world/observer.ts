@@ -3,6 +3,8 @@
  * simulation, and what goes through them belongs to the process that was entered last. The wrapped doors do what they did.
  */
 
+import { silentLogger } from "../../../src/io/log.ts";
+import { logFaultsTo } from "../../../src/transport/rpc/call/faults.ts";
 import { fromBinary } from "@bufbuild/protobuf";
 import { runThrough, type Steps } from "../../../src/base/steps.ts";
 import { Applier, type Outcome } from "../../../src/state/apply/mod.ts";
@@ -478,3 +480,8 @@ function* work({ machine, time }: Process, ms: number): Steps<void> {
 }
 
 wrapDoors();
+// The client gets only an ordinary error for such an exception, which a fault would seem to explain.
+logFaultsTo({
+  ...silentLogger,
+  error: (message, fields) => current?.violation(`${message}: ${fields?.["error-stacktrace"] ?? fields?.error}`),
+});

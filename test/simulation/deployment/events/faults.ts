@@ -116,6 +116,7 @@ export const FAULTS: readonly Event[] = [
     name: "archivers killed",
     needs: ["backup"],
     run({ site }) {
+      site.episode.hadArchiverKill = true;
       for (const { computer } of site.running) {
         for (const process of computer.processes) if (process.args[1] === "run") process.signal("SIGKILL");
       }
