@@ -1962,7 +1962,7 @@ message TopResponse {
   bool is_estimate = 4;
   // The number of the cluster's members.
   uint32 member_count = 5;
-  // The names of the members whose load is missing, because they are down, or run etcd or an older Keelson.
+  // The names of the members whose load is missing, because they are down, or run etcd.
   repeated string unheard_members = 6;
 }
 

@@ -1742,7 +1742,7 @@ export type TopResponse = Message<"keelson.v1.TopResponse"> & {
   memberCount: number;
 
   /**
-   * The names of the members whose load is missing, because they are down, or run etcd or an older Keelson.
+   * The names of the members whose load is missing, because they are down, or run etcd.
    *
    * @generated from field: repeated string unheard_members = 6;
    */
