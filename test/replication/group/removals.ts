@@ -97,8 +97,8 @@ export const OTHER_REMOVALS: Readonly<Record<string, readonly Change[]>> = {
   READ_QUORUM: [[READS, 'state.isOnlyVoter || state.settings.readMode === "lease"', "true"]],
   START_SYNC: [[
     "src/storage/wal/wal.ts",
-    "return readAndSync(disk, options, {",
-    "return; readAndSync(disk, options, {",
+    "return readAndSync(disk, options, visitor, async (segments, synced)",
+    "return; readAndSync(disk, options, visitor, async (segments, synced)",
   ]],
   SNAP_FILE: [[WRITER, "await saveSnapshot(snapshot);", ""]],
   INSTALLED_TERM: [[DRIVER, "Snapshot): void {", "Snapshot): void { term = 0;"]],
