@@ -111,14 +111,14 @@ export const ETCDUTL_RESTORE: Command = {
     "With --skip-hash-check the file can be member/snap/db of a stopped member. The WAL\n" +
     "beside it is then applied too, because it holds the most recent writes.",
   flags: [
-    { name: "data-dir", kind: "string", usage: "directory to restore to (default: <name>.etcd)" },
+    { name: "data-dir", kind: "string", usage: "new data directory (default: <name>.etcd)" },
     { name: "wal-dir", kind: "string", usage: "WAL directory (default: inside --data-dir)" },
     { name: "name", kind: "string", defaultValue: "default", usage: "name of the member" },
     {
       name: "initial-cluster",
       kind: "string",
       defaultValue: "default=http://localhost:2380",
-      usage: "the members of the new cluster with their peer URLs",
+      usage: "names and peer URLs of the new members",
     },
     {
       name: "initial-cluster-token",
@@ -135,7 +135,7 @@ export const ETCDUTL_RESTORE: Command = {
     {
       name: "skip-hash-check",
       kind: "bool",
-      usage: "skip the SHA-256 check (for a database file copied from a data directory, which has none)",
+      usage: "skip the SHA-256 check, which a data directory's database file lacks",
     },
     {
       name: "source-wal-dir",
@@ -148,7 +148,7 @@ export const ETCDUTL_RESTORE: Command = {
       name: "skip-wal",
       isOwn: true,
       kind: "bool",
-      usage: "restore a database file without applying its WAL",
+      usage: "restore a database file without its WAL",
     },
     {
       name: "to-last-readable",
@@ -159,7 +159,7 @@ export const ETCDUTL_RESTORE: Command = {
     {
       name: "drop-damaged",
       kind: "bool",
-      usage: "restore a damaged database file: delete the keys whose values are damaged, and compact the history",
+      usage: "delete the keys whose values are damaged, and compact the history",
     },
     {
       name: "initial-memory-map-size",
