@@ -2,7 +2,7 @@ import { DerError, DerReader, readSerialNumber, Tag } from "../../base/tls/der.t
 import { pemBlocksIn } from "../../base/tls/pem.ts";
 
 /** Whatever is skipped could be a CRL, whose certificates would then be accepted. */
-const MIXED_ENCODINGS = "the file mixes binary data and text; convert each CRL to PEM, and join those";
+const MIXED_ENCODINGS = "the file mixes binary data and text; convert each CRL to PEM in ASCII, and join those";
 
 /**
  * Returns the serial numbers in all CRLs of a file (DER or PEM), as `readSerialNumber` formats them. As in etcd, the
@@ -35,12 +35,14 @@ function addSerialNumbers(list: DerReader, revoked: Set<string>): void {
  * whatever its label says, since it may be a CRL whose certificates would be accepted again.
  */
 function pemListsIn(file: Uint8Array): Uint8Array[] {
-  // Every CRL in DER has object identifiers, and no text has their tag.
-  if (file.includes(Tag.OBJECT_ID)) throw new DerError(MIXED_ENCODINGS);
-  const lists = pemBlocksIn(new TextDecoder().decode(file)).flatMap(({ label, der }, index) => {
+  // Every CRL in DER has the tag of object identifiers, and every one in UTF-16 has zeros. Plain text has neither.
+  if (file.includes(Tag.OBJECT_ID) || file.includes(0)) throw new DerError(MIXED_ENCODINGS);
+  const text = new TextDecoder().decode(file);
+  const lists = pemBlocksIn(text).flatMap(({ label, der }, index) => {
     if (der === undefined) throw new DerError(`PEM block ${index + 1} is incomplete or damaged`);
     return label === "X509 CRL" ? [der] : [];
   });
+  if (text.split("END X509 CRL").length - 1 > lists.length) throw new DerError("the first line of a CRL is damaged");
   if (lists.length === 0) throw new DerError("the file has no CRL in DER or PEM");
   return lists;
 }

@@ -101,6 +101,7 @@ describe("a revocation list", () => {
     for (const damaged of [pem.slice(0, -40), `${pem}-----BEGIN X5`, pem.replace(/\n(?=-----END X509)/, "?\n")]) {
       expect(() => readRevocationList(Buffer.from(damaged))).toThrow("is incomplete or damaged");
     }
+    expect(() => readRevocationList(Buffer.from(pem.replace("-BEGIN X509", "BEGIN X509")))).toThrow("first line");
     expect(() => readRevocationList(der.subarray(0, -1))).toThrow("goes beyond the end");
     expect(() => readRevocationList(Buffer.from(a.certificate))).toThrow("has no CRL");
   });
@@ -109,7 +110,7 @@ describe("a revocation list", () => {
     const issued = await authority.issue("a");
     const der = await authority.revoke(issued);
     const [pem, newline] = [Buffer.from(pemOf(der)), Buffer.from("\n")];
-    for (const parts of [[der, pem], [pem, der], [der, newline, der]]) {
+    for (const parts of [[der, pem], [pem, der], [der, newline, der], [pem, Buffer.from(pemOf(der), "utf16le")]]) {
       expect(() => readRevocationList(Buffer.concat(parts))).toThrow("mixes binary data and text");
     }
     expect(readRevocationList(Buffer.concat([der, newline]))).toEqual(new Set([issued.serialNumber]));
