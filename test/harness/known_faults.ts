@@ -19,7 +19,8 @@ export const KNOWN_FAULTS = {
   },
   "A token expires early": {
     file: "simulation/world/failovers.ts",
-    symptom: "The client of a member that has crashed, or has caught up by a snapshot, must log in again.",
+    symptom:
+      "The client of a member that an event has taken out of service logs in again, and its old token is not tried.",
   },
   "Watches that resume with a new token": {
     file: "interop/cases/identity_streams.ts",

@@ -106,6 +106,7 @@ class Failovers {
     this.#wait(CALM_MS);
     if (this.#plan.faults === "overlapping") this.#liveThroughOverlaps();
     else this.#liveThroughSingleFaults();
+    this.#awaitWrites();
     for (const writer of this.#writers) writer.isResting = true;
     const isOver = ({ end, process }: Write) => end !== undefined || !process.isRunning;
     const haveEnded = () => this.#writers.every(({ writes }) => writes.every(isOver));
@@ -152,6 +153,17 @@ class Failovers {
     }
     this.#judge.markAllRecovered();
     this.#wait(CALM_MS);
+  }
+
+  /** A writer that cannot log in sends nothing, so the judge alone would find no fault with it. */
+  #awaitWrites(): void {
+    const world = this.#world;
+    const { scheduler } = world;
+    const sinceMs = scheduler.nowMs - CALM_MS;
+    const isServed = ({ writes }: FailoverWriter) =>
+      writes.some(({ beganMs, end }) => beganMs >= sinceMs && end !== undefined && end.error === undefined);
+    if (scheduler.runUntilDone(() => this.#writers.every(isServed), scheduler.nowMs + DEADLINE_MS, LOOK_MS)) return;
+    world.violation("a member serves no write after the faults");
   }
 
   #mayContinue(): boolean {
