@@ -17,8 +17,6 @@ export PATH="$PWD/node_modules/.bin:$PATH"
 export KEELSON_NO_SKIP=1
 # No test may ask the instance metadata service of this machine for credentials.
 export AWS_EC2_METADATA_DISABLED=true
-# These would change what a step tests. The steps that need one set it themselves.
-unset ETCD_FRONT_THREADS KEELSON_RING KEELSON_SEED KEELSON_CONCLUSIVE
 
 FAILURE_LINES=200
 # The result lines of test/runner and of test:release, without the details below them.
@@ -133,13 +131,13 @@ job() {
     return
   fi
   is_chosen "$1" || return 0
-  local id=${script##*/}/$1
+  local run
   # The run counts as failed until it has passed, so that an interruption hides no failure.
-  if ! { install_packages && results begin "$id" "$CI_SEED"; }; then
+  if ! { install_packages && run=$(results begin "${script##*/}/$1" "$CI_SEED"); }; then
     failed+=("$1")
     return 1
   fi
-  KEELSON_CONCLUSIVE=1 step "$@" && { results pass "$id" || failed+=("$1"); }
+  KEELSON_CONCLUSIVE=1 step "$@" && { results pass "$run" || failed+=("$1"); }
 }
 
 indent() { sed 's/^/    /'; }
@@ -164,6 +162,8 @@ main() {
     "step_$2"
     exit
   fi
+  # These would change what a step tests. A step that needs one sets it itself, or gets it from `job`.
+  unset ETCD_FRONT_THREADS KEELSON_RING KEELSON_SEED KEELSON_CONCLUSIVE
   local names
   mode=list
   names=$(steps)

@@ -90,11 +90,11 @@ function select<Case extends CaseDescription>(cases: readonly Case[], { only, ti
   return inPart;
 }
 
-/** "2/4" selects the second case, the sixth, and so on. */
-function partOf<Case>(cases: readonly Case[], text: string): Case[] {
+/** A case's name decides its part, so that a new case moves no other out of a part that has yet to run. */
+function partOf<Case extends CaseDescription>(cases: readonly Case[], text: string): Case[] {
   const [, number, count] = /^([1-9]\d*)\/([1-9]\d*)$/.exec(text)?.map(Number) ?? [];
   if (!(number <= count)) throw new UsageError(`--part must be like 2/4, not "${text}"`);
-  return cases.filter((_, index) => index % count === number - 1);
+  return cases.filter(({ name }) => Bun.hash.crc32(name) % count === number - 1);
 }
 
 function positiveInteger(flag: string, text: string | undefined, fallback: number): number {

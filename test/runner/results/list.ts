@@ -1,4 +1,5 @@
 /** The text of `.ci/status`. */
+import { basename } from "node:path";
 import { type Job, missingAmong, openFailuresOf, resultOf, type Run, TIERS } from "./runs.ts";
 
 export interface Status {
@@ -10,9 +11,7 @@ export function statusOf(jobs: readonly Job[], sources: string): Status {
   const width = Math.max(...jobs.map((job) => idOf(job).length));
   const rows = jobs.map((job) => `${idOf(job).padEnd(width)}  ${stateOf(job, sources)}`);
   const open = jobs.flatMap((job) =>
-    openFailuresOf(job).map(({ run, number }) =>
-      `open failure: ${idOf(job)} ${number}, ${whenOf(run)}, seed ${run.seed}`
-    )
+    openFailuresOf(job).map(({ id, commit, seed }) => `open failure: ${id} at ${commit}, seed ${seed}`)
   );
   const missing = missingAmong(jobs, sources);
   const neededCount = jobs.filter(({ tier }) => TIERS[tier].mustPass).length;
@@ -20,7 +19,7 @@ export function statusOf(jobs: readonly Job[], sources: string): Status {
     ...[...Map.groupBy(missing, ({ tier }) => tier)].map(([tier, ofTier]) =>
       `to run what is missing: .ci/${tier} ${ofTier.map(({ name }) => name).join(" ")}`
     ),
-    ...open.length > 0 ? ['to close a failure: .ci/status explain TIER/JOB N "its cause, and its fix"'] : [],
+    ...open.length > 0 ? ['to close a failure: .ci/status explain RUN "its cause, and its fix"'] : [],
   ];
   const isReleasable = missing.length === 0 && open.length === 0;
   const summary = `${isReleasable ? "ready" : "not ready"} for a release: ${neededCount - missing.length} of ` +
@@ -28,7 +27,7 @@ export function statusOf(jobs: readonly Job[], sources: string): Status {
   return { lines: [...rows, "", ...open, ...remedies, summary], isReleasable };
 }
 
-export function idOf({ tier, name }: Job): string {
+function idOf({ tier, name }: Job): string {
   return `${tier}/${name}`;
 }
 
@@ -40,6 +39,6 @@ function stateOf(job: Job, sources: string): string {
   return last === undefined ? state : `${state} (${last.verdict} on other sources ${whenOf(last)})`;
 }
 
-function whenOf({ commit, date }: Run): string {
-  return `at ${commit} on ${date}`;
+function whenOf({ commit, id }: Run): string {
+  return `at ${commit}, ${basename(id)}`;
 }

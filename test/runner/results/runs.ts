@@ -9,10 +9,11 @@ export interface Subject {
 }
 
 export interface Run extends Subject {
+  /** TIER/JOB/START, where START is the time at which it began, such as 20300101T120000.000Z. */
+  readonly id: string;
   /** A run that has not ended, or was interrupted, has failed. */
   readonly verdict: "passed" | "failed";
   readonly seed: number;
-  readonly date: string;
   /** Why it has failed, and what was done about that. */
   readonly explanation?: string;
 }
@@ -37,41 +38,21 @@ export interface Job {
   readonly runs: readonly Run[];
 }
 
-/** A failed run, with its number among the job's failures. Those are never dropped, so the number stays the same. */
-export interface Failure {
-  readonly run: Run;
-  readonly number: number;
-}
-
 /** A later pass closes no failure, and neither does a change of the sources: a lost write may show in only one run. */
-export function openFailuresOf({ tier, runs }: Job): Failure[] {
-  return runs.filter(({ verdict }) => TIERS[tier].mayBeUnsafe && verdict === "failed")
-    .map((run, index) => ({ run, number: index + 1 }))
-    .filter(({ run }) => run.explanation === undefined);
+export function openFailuresOf({ tier, runs }: Job): Run[] {
+  return runs.filter(({ verdict, explanation }) =>
+    TIERS[tier].mayBeUnsafe && verdict === "failed" && explanation === undefined
+  );
 }
 
-/** Adds a run. The earlier passes stay only if they have tested the same sources, and so do the failures of a report. */
-export function withRun(job: Job, run: Run): Job {
-  const isKept = ({ verdict, sources }: Run): boolean =>
-    sources === run.sources || (verdict === "failed" && TIERS[job.tier].mayBeUnsafe);
-  return { ...job, runs: [...job.runs.filter(isKept), run] };
+/** The runs that say nothing more once the job runs on these sources. Failures stay, except those of a report. */
+export function outdatedRunsOf({ tier, runs }: Job, sources: string): Run[] {
+  return runs.filter((run) => run.sources !== sources && (run.verdict === "passed" || !TIERS[tier].mayBeUnsafe));
 }
 
-/** Turns the last run, which was recorded as failed when it began, into a pass. */
-export function withPass(job: Job): Job {
-  return { ...job, runs: job.runs.with(-1, { ...job.runs.at(-1)!, verdict: "passed" }) };
-}
-
-/** Closes a failure. Undefined if no open one has this number. */
-export function withExplanation(job: Job, number: number, explanation: string): Job | undefined {
-  const failure = openFailuresOf(job).find((open) => open.number === number)?.run;
-  return failure && { ...job, runs: job.runs.map((run) => run === failure ? { ...run, explanation } : run) };
-}
-
-/** The run that decides the job's state for these sources: the last pass, or else the last failure. */
+/** The last run on these sources decides the job's state. */
 export function resultOf({ runs }: Job, sources: string): Run | undefined {
-  const current = runs.filter((run) => run.sources === sources);
-  return current.findLast(({ verdict }) => verdict === "passed") ?? current.at(-1);
+  return runs.findLast((run) => run.sources === sources);
 }
 
 /** The jobs that a release needs, and that have not passed on these sources. */
