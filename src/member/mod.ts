@@ -84,6 +84,9 @@ export { Level } from "./space/mod.ts";
 export { Member } from "./member.ts";
 export {
   byId,
+  type Copy,
+  COPY_PATH,
+  type CopyStore,
   type Declarations,
   type DeclaredPermission,
   type DeclaredRole,
@@ -92,9 +95,11 @@ export {
   type Ledger,
   LEDGER_PATH,
   type LocalLedger,
+  type Plan,
   Provisioner,
   type ProvisioningReport,
   type Review,
+  type Standing,
   USERS_RECORD_ROLE,
 } from "./provisioning/mod.ts";
 export { ANONYMOUS, type Caller, clientNameOf, isNameless, ReplaceableCaller, usersOf } from "./common/mod.ts";

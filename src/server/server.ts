@@ -151,7 +151,8 @@ export async function startServer(
     const watched = () => ({ clock: systemClock, log, member: member!, peers: peers.transport.statistics });
     const { budget, fronts } = front;
     const { keyConditions, keyExpiries, ...credentials } = accessOptions(config, tasks, log);
-    const access = { ...credentials, protection: authentication.protection };
+    const { protection, isAddressExposed } = authentication;
+    const access = { ...credentials, protection, isAddressExposed };
     const expiries = () => [...expiriesOf(security, config, member?.members ?? []), ...keyExpiries()];
     member = await startMember({
       config,

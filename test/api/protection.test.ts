@@ -147,6 +147,12 @@ test("`auth disable` is refused, and tells only an administrator why", async () 
   expect(await server.errorOf(Auth.method.authDisable, {}, ANN)).toBe("7 etcdserver: permission denied");
 });
 
+test("`auth disable` is refused at an address where the member could not start again", async () => {
+  server = await TestMember.start({ member: { certificateUser: latin1, isAddressExposed: true } });
+  await enableAccess(server, {});
+  expect(await server.errorOf(Auth.method.authDisable, {}, ROOT)).toEndWith("with ALLOW_NONE_AUTHENTICATION=yes");
+});
+
 test("a user's open stream gains nothing if another member disables authentication", async () => {
   await start();
   await enableAccess(server, { ann: ["rw a"] }, ROOT);

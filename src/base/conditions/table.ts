@@ -298,8 +298,8 @@ export const MEMBER_ROWS = {
   ],
   USERS_FILE_DIFFERS: [
     "warning",
-    "does not apply its --auth-users-file, because the cluster follows another member's version",
-    "give every member the same file. Start or remove any member that is down",
+    "does not apply its --auth-users-file, because the cluster follows another version",
+    "give every member the current file, or the same new edit of it. Start or remove any member that is down",
   ],
   GRANTS_UNDECLARED: [
     "warning",

@@ -373,7 +373,7 @@ export const REASONS = {
     status: "FAILED_PRECONDITION",
     applied: "no",
     text: "keelson: authentication cannot be disabled until the members are restarted without #",
-    cause: "These settings say who may do what, so without authentication the members would serve only guests.",
+    cause: "Without authentication, the members would serve only guests, or refuse to start on their network address.",
   },
   NAME_TOO_LONG: {
     status: "INVALID_ARGUMENT",

@@ -2,11 +2,13 @@
 
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { LEDGER_PATH } from "../../member/mod.ts";
+import { COPY_PATH, LEDGER_PATH } from "../../member/mod.ts";
 
-/** Copies the ledger of the users file, which the cluster has yet to take over if 0.11.0 has written it. */
+/** Copies which version of the users file the member has had, and any ledger that the cluster has yet to take over. */
 export async function carryRecords(dataDirectory: string, recovered: string): Promise<void> {
-  const bytes = await readSmallFile(systemDisk, `${dataDirectory}/${LEDGER_PATH}`);
-  const path = `${recovered}/${LEDGER_PATH}`;
-  if (bytes !== undefined) await writeAtomically(systemDisk, path, `${path}.tmp`, bytes);
+  for (const name of [COPY_PATH, LEDGER_PATH]) {
+    const bytes = await readSmallFile(systemDisk, `${dataDirectory}/${name}`);
+    const path = `${recovered}/${name}`;
+    if (bytes !== undefined) await writeAtomically(systemDisk, path, `${path}.tmp`, bytes);
+  }
 }

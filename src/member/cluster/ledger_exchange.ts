@@ -1,7 +1,6 @@
 /**
- * Asks peers which items of the users file they have applied (member/provisioning). 0.11.0 keeps that on each member's
- * disk, so a new member must ask while its cluster has no record yet, and a new member of 0.11.0 always asks. The
- * response is a JSON array of item IDs (frozen).
+ * Asks peers which items their copy of the users file has (member/provisioning). 0.11.0 responds with those that it has
+ * applied, and its new members ask too. The response is a JSON array of item IDs (frozen).
  */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
@@ -16,15 +15,15 @@ export interface LedgerExchangeParts {
 
 export class LedgerExchange {
   readonly #parts: LedgerExchangeParts;
-  #appliedIds: (() => Iterable<string>) | undefined;
+  #itemIds: (() => Iterable<string> | undefined) | undefined;
 
   constructor(parts: LedgerExchangeParts) {
     this.#parts = parts;
   }
 
   /** Starts to respond to peers. Until then, this member has not read its ledger, and must not claim to have none. */
-  serve(appliedIds: () => Iterable<string>): void {
-    this.#appliedIds = appliedIds;
+  serve(itemIds: () => Iterable<string> | undefined): void {
+    this.#itemIds = itemIds;
   }
 
   isConnected(id: bigint): boolean {
@@ -32,19 +31,14 @@ export class LedgerExchange {
   }
 
   respond(): PeerResponse {
-    if (this.#appliedIds === undefined) return textResponse(503, "this member is starting");
-    return { status: 200, contentType: JSON_TYPE, body: utf8(JSON.stringify([...this.#appliedIds()])) };
+    const ids = this.#itemIds?.();
+    if (ids === undefined) return textResponse(503, "this member has not read its users file yet");
+    return { status: 200, contentType: JSON_TYPE, body: utf8(JSON.stringify([...ids])) };
   }
 
-  /**
-   * Returns the IDs of the items that any connected member has applied. Returns undefined if that is not known yet,
-   * because one has not responded and no other has applied anything.
-   */
-  async collect(memberIds: readonly bigint[]): Promise<ReadonlySet<string> | undefined> {
-    const { ask, isConnected } = this.#parts;
-    const lists = await Promise.all(memberIds.filter(isConnected).map(async (id) => idsIn(await ask(id))));
-    const ids = new Set(lists.flatMap((list) => list ?? []));
-    return ids.size === 0 && lists.includes(undefined) ? undefined : ids;
+  /** Resolves to a peer's item IDs, or to undefined if it does not say. */
+  async ask(id: bigint): Promise<string[] | undefined> {
+    return this.isConnected(id) ? idsIn(await this.#parts.ask(id)) : undefined;
   }
 }
 

@@ -72,6 +72,8 @@ export interface AccessOptions {
   readonly guestRole?: string;
   /** Default: none, so every caller may do everything while authentication is disabled, as in etcd. */
   readonly protection?: Protection | undefined;
+  /** Whether the member could not start again at its address without authentication. Default: it could. */
+  readonly isAddressExposed?: boolean;
 }
 
 /**

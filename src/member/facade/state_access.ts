@@ -15,6 +15,8 @@ import {
 import type { Requests } from "../loop/mod.ts";
 import { confinesCallers } from "./confinement.ts";
 
+const EXPOSED_ADDRESS = "a network address, or with ALLOW_NONE_AUTHENTICATION=yes";
+
 /** Permission checks that do not depend on the data that a request reads or changes. */
 export class StateAccess {
   readonly #replica: Replica;
@@ -40,7 +42,8 @@ export class StateAccess {
 
   /** The settings because of which authentication must stay enabled. */
   get protectingSettings(): readonly string[] {
-    return this.#options.protection?.settings ?? [];
+    const { protection, isAddressExposed } = this.#options;
+    return protection?.settings ?? (isAddressExposed ? [EXPOSED_ADDRESS] : []);
   }
 
   /** Whether permissions apply to the caller. */

@@ -11,14 +11,23 @@
  * 3. A grant is in the ledger before it is proposed, and only grants in the ledger are revoked.
  * 4. No role is deleted, and no user but that of an OIDC person. The last administrator who can log in keeps the role
  *    root and its password.
- * 5. The cluster follows one version of the declarations. A member whose copy is behind changes nothing.
+ * 5. The cluster follows one version of the declarations. A member whose copy is not followed changes nothing.
  *
  * Read: declarations, grants, ledger, revocations, missing_items, prefix_doubts, auth_changes, reconciler, record_role,
- * users_record, provisioner.
+ * users_record, standing, provisioner.
  */
 
 export type { Declarations, DeclaredPermission, DeclaredRole } from "./declarations.ts";
 export { byId, EMPTY_LEDGER, type Item, type Ledger } from "./ledger.ts";
-export { LEDGER_PATH, type LocalLedger, Provisioner, type Review } from "./provisioner.ts";
+export {
+  COPY_PATH,
+  type CopyStore,
+  LEDGER_PATH,
+  type LocalLedger,
+  type Plan,
+  Provisioner,
+  type Review,
+} from "./provisioner.ts";
 export type { ProvisioningReport } from "./reconciler.ts";
+export type { Copy, Standing } from "./standing.ts";
 export { USERS_RECORD_ROLE } from "./users_record.ts";

@@ -5,7 +5,7 @@
 
 import { equalBytes, prefixEnd, utf8Text } from "../../base/bytes.ts";
 import { grantDoubt, type PrefixGrant } from "../../base/text/grant_doubt.ts";
-import { type AuthStore, PermissionType } from "../../state/auth/mod.ts";
+import { type AuthStore, type Permission, PermissionType } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";
 import { covers, rangeId } from "./grants.ts";
 import { byId, type Item, itemId, type Items, type Ledger } from "./ledger.ts";
@@ -52,11 +52,14 @@ export function prefixDoubts(auth: AuthStore, ledger: Ledger, { roles }: Declara
     const doubt = isFine.get(id) ? undefined : doubtOf(grant);
     return doubt && `role ${role} has the prefix ${quoted}, which also ${doubt}`;
   };
+  // A prefix that is held back from one role is held back from the next one too.
+  const accessId = (permission: Permission): string => `${permission.type} ${rangeId(permission)}`;
+  const heldBefore = new Set(permissionsIn(ledger.held).map(accessId));
   return declared.flatMap(({ prefix, ...grant }) => {
     const item: Item = { kind: "permission", ...grant };
     const id = itemId(item);
     const doubt = describe({ prefix, ...grant });
-    if (doubt === undefined && !ledger.held.has(id)) return [];
+    if (doubt === undefined && !heldBefore.has(accessId(item))) return [];
     const isGranted = auth.permissions(item.role)?.some((one) =>
       covers(one, item) || covers(one, { ...item, type: PermissionType.READWRITE })
     );
@@ -67,13 +70,26 @@ export function prefixDoubts(auth: AuthStore, ledger: Ledger, { roles }: Declara
   });
 }
 
-/** Returns the permissions that are held back, and the declarations without them. */
+/**
+ * Returns the permissions that are held back, and the declarations to apply instead. A role with such a permission keeps
+ * what it has, because the permission may be meant to replace that.
+ */
 export function holdBack(auth: AuthStore, ledger: Ledger, declared: Declarations): [held: Items, rest: Declarations] {
   const held = byId(prefixDoubts(auth, ledger, declared).filter(({ isHeld }) => isHeld).map(({ item }) => item));
   if (held.size === 0) return [held, declared];
-  const roles = declared.roles.map(({ name, permissions }) => ({
-    name,
-    permissions: permissions.filter((one) => !held.has(itemId({ kind: "permission", role: name, ...one }))),
-  }));
+  const heldByRole = Map.groupBy(permissionsIn(held), ({ role }) => role);
+  const appliedByRole = Map.groupBy(permissionsIn(ledger.applied), ({ role }) => role);
+  const roles = declared.roles.map((role) => {
+    const { name, permissions } = role;
+    if (!heldByRole.has(name)) return role;
+    const granted = permissions.filter((one) => !held.has(itemId({ kind: "permission", role: name, ...one })));
+    const ranges = new Set(granted.map(rangeId));
+    const kept = appliedByRole.get(name)?.filter((one) => !ranges.has(rangeId(one))) ?? [];
+    return { name, permissions: [...granted, ...kept] };
+  });
   return [held, { roles, users: declared.users }];
+}
+
+function permissionsIn(items: Items): Extract<Item, { kind: "permission" }>[] {
+  return [...items.values()].filter((item) => item.kind === "permission");
 }

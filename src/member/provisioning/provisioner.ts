@@ -1,5 +1,4 @@
 import { utf8 } from "../../base/bytes.ts";
-import { idText } from "../../cluster/membership/mod.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import { type AuthStore, ROOT } from "../../state/auth/mod.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
@@ -24,15 +23,16 @@ import { missingItems } from "./missing_items.ts";
 import { holdBack, prefixDoubts } from "./prefix_doubts.ts";
 import { type ProvisioningReport, Reconciler } from "./reconciler.ts";
 import { RecordRole } from "./record_role.ts";
-import { dormantPasswords, droppedGrants, type Identification, planRevocations } from "./revocations.ts";
-import { type Peer, USERS_RECORD_ROLE, UsersRecord } from "./users_record.ts";
+import { dormantPasswords, droppedGrants, type Identification, isInForce, planRevocations } from "./revocations.ts";
+import { type Copy, type Standing, standingOf } from "./standing.ts";
+import { USERS_RECORD_ROLE, UsersRecord } from "./users_record.ts";
 
 export interface ProvisionedMember extends ChangedMember {
   readonly id: bigint;
-  readonly members: readonly { readonly id: bigint }[];
+  readonly members: readonly { readonly id: bigint; readonly clientUrls: readonly string[] }[];
   readonly ledgerExchange: {
-    serve(appliedIds: () => Iterable<string>): void;
-    collect(memberIds: readonly bigint[]): Promise<ReadonlySet<string> | undefined>;
+    serve(itemIds: () => Iterable<string> | undefined): void;
+    ask(id: bigint): Promise<string[] | undefined>;
     isConnected(id: bigint): boolean;
   };
   readonly impairments: { has(code: "QUARANTINED"): boolean };
@@ -42,10 +42,18 @@ export interface ProvisionedMember extends ChangedMember {
 /** Where a server stores its `LocalLedger` in its data directory (frozen). */
 export const LEDGER_PATH = "member/users-applied";
 
+/** Where a server stores its `Copy` in its data directory (frozen). */
+export const COPY_PATH = "member/users-copy";
+
+export interface CopyStore {
+  readonly last: Copy | undefined;
+  save(copy: Copy): Promise<void>;
+}
+
 /** The ledger that 0.11.0 keeps on each member's disk. */
 export interface LocalLedger {
   /** What 0.11.0 has recorded, until `save` replaces it. */
-  readonly earlier: Ledger | undefined;
+  readonly earlier: (Ledger & { readonly path: string }) | undefined;
   /** Stores what 0.11.0 needs if the member returns to it. */
   save(ledger: Ledger): Promise<void>;
 }
@@ -56,6 +64,22 @@ export interface ProvisionerParts {
   readonly identification: Identification;
   /** Undefined without a users file. */
   readonly local: LocalLedger | undefined;
+  readonly copies: CopyStore;
+  /** The absolute path of the users file, or "" without one. */
+  readonly path: string;
+}
+
+/** What a pass would do with a member's declarations. */
+export interface Plan {
+  readonly declared: Declarations;
+  readonly standing: Standing;
+  /** The digest of the version that was current when `standing` was decided. */
+  readonly basis: string | undefined;
+  readonly held: Items;
+  /** The declarations, adjusted for the permissions that are held back. */
+  readonly target: Declarations;
+  /** What the pass would revoke. */
+  readonly dropped: readonly Item[];
 }
 
 /** How the users and roles differ from what the declarations seem to mean. */
@@ -66,8 +90,7 @@ export interface Review {
   readonly missing: readonly string[];
 }
 
-/** The digest that stands for a member without a users file (frozen). */
-const NO_FILE = "0";
+const NO_COPY: Copy = { digest: "", base: "", isFollowed: false, path: "" };
 const SUPERSEDED = new Error("the cluster has begun to follow another version");
 
 /**
@@ -80,8 +103,10 @@ export class Provisioner {
   readonly #reconciler: Reconciler;
   readonly #record: UsersRecord;
   readonly #digests = new WeakMap<Items, string>();
-  /** What the peers have applied, while the cluster has no record and this member no local ledger. */
-  #inherited: Ledger | undefined;
+  /** The items of this member's copy, once a pass has begun with it. */
+  #items: Items | undefined;
+  /** The declarations whose passwords need not be set again. Another member may since have set newer ones. */
+  #checked: Declarations | undefined;
   /** Throws once the running pass must propose nothing more. */
   #checkPass: (() => void) | undefined;
 
@@ -90,7 +115,7 @@ export class Provisioner {
     this.#changes = new AuthChanges(parts.member, () => this.#checkPass?.());
     this.#reconciler = new Reconciler(this.#changes, parts.identification);
     this.#record = new UsersRecord(new RecordRole(USERS_RECORD_ROLE, this.#changes));
-    parts.member.ledgerExchange.serve(() => this.#ledger.applied.keys());
+    parts.member.ledgerExchange.serve(() => this.#reportedItems?.keys());
   }
 
   get wasEverEnabled(): boolean {
@@ -112,11 +137,21 @@ export class Provisioner {
     return this.#record.ledger;
   }
 
-  /** Whether the cluster follows another member's version instead of these declarations. */
-  isBehind(declared: Declarations): boolean {
-    const earlier = this.#parts.local?.earlier;
-    const own = this.#record.copyOf(this.#id) ?? (earlier && this.#digestOf(earlier.applied));
-    return !this.#record.follows(this.#digestOf(itemsOf(declared)), own, this.#peers);
+  /** Whether this member has never compared a copy with the cluster's record, as after a restore or a join. */
+  get isNewToRecord(): boolean {
+    return this.#lastCopy === undefined && this.#record.current !== undefined;
+  }
+
+  /** Whether the file is at another path than this member's last one, or than the cluster's if the member is new. */
+  get isAtOtherPath(): boolean {
+    const known = this.#lastCopy ?? this.#record.current;
+    return known !== undefined && known.path !== this.#parts.path;
+  }
+
+  /** Whether any access that the declarations have dropped still works. */
+  hasUnrevoked(declared: Declarations): boolean {
+    const [, target] = holdBack(this.#auth, this.#ledger, declared);
+    return droppedGrants(this.#ledger, target).some((item) => isInForce(this.#auth, item));
   }
 
   review(declared: Declarations): Review {
@@ -137,9 +172,8 @@ export class Provisioner {
     const root = { roles: [{ name: ROOT, permissions: [] }], users: [{ name: ROOT, password, roles: [ROOT] }] };
     const { changes } = await this.grantUnrecorded(root);
     // Revocations are left to a later pass, which first waits for a file that may be half-saved.
-    if (declared !== undefined && (await this.prepare(declared)).length === 0) {
-      changes.push(...(await this.apply(declared)).changes);
-    }
+    const plan = declared && await this.prepare(declared);
+    if (plan?.dropped.length === 0) changes.push(...(await this.apply(plan)).changes);
     if (!this.wasEverEnabled && await this.#changes.enable()) changes.push("enabled authentication");
     return changes;
   }
@@ -148,49 +182,62 @@ export class Provisioner {
   async grantUnrecorded(declared: Declarations): Promise<ProvisioningReport> {
     const report: ProvisioningReport = { changes: [], problems: [] };
     const revocations = planRevocations(this.#auth, EMPTY_LEDGER, declared);
-    await this.#reconciler.run(declared, { ...report, revocations, failed: [], isDue: () => true });
+    await this.#reconciler.run(declared, {
+      ...report,
+      revocations,
+      failed: [],
+      resetsPasswords: true,
+      isDue: () => true,
+    });
     return report;
   }
 
-  /** Learns what has been applied so far, and returns what `apply` would revoke. Call it directly before `apply`. */
-  async prepare(declared: Declarations): Promise<Item[]> {
-    const { member, local } = this.#parts;
+  /** Learns what has been applied so far, and what `apply` would do. Call it directly before `apply`. */
+  async prepare(declared: Declarations): Promise<Plan> {
     await this.#catchUp();
-    this.#inherited = undefined;
-    if (this.#record.current === undefined && local?.earlier === undefined && !this.isClusterNew) {
-      const ids = await member.ledgerExchange.collect(member.members.map(({ id }) => id));
-      if (ids === undefined) throw new Error("a peer has not yet reported what it has applied of its users file");
-      // The peers may have applied some of these items only just now.
-      await this.#catchUp();
-      if (this.#record.current === undefined) this.#inherited = { ...EMPTY_LEDGER, applied: byId(itemsOfIds(ids)) };
+    if (this.#record.current === undefined && this.#parts.local?.earlier === undefined && !this.isClusterNew) {
+      await this.#inherit();
     }
-    return droppedGrants(this.#ledger, declared);
+    const { versions } = this.#record;
+    const digest = this.#digestOf(itemsOf(declared));
+    const standing = await standingOf(digest, this.#lastCopy, versions, () => this.#askForDigests());
+    const ledger = this.#ledger;
+    const [held, target] = holdBack(this.#auth, ledger, declared);
+    const dropped = droppedGrants(ledger, target);
+    return { declared, standing, basis: versions.at(-1)?.digest, held, target, dropped };
   }
 
   /**
-   * Applies what the declarations add to the ledger, and revokes what they drop from it, unless they are behind. It
+   * Applies what the declarations add to the ledger, and revokes what they drop from it, if they are followed. It
    * proposes nothing more once `outdated` is aborted: the first pass may take minutes, in which an administrator may
    * remove a user from the declarations and delete it.
    */
-  async apply(declared: Declarations, outdated?: AbortSignal): Promise<ProvisioningReport> {
+  async apply(plan: Plan, outdated?: AbortSignal): Promise<ProvisioningReport> {
     const report: ProvisioningReport = { changes: [], problems: [] };
-    const { local } = this.#parts;
+    const { declared, standing, basis } = plan;
+    const { local, path } = this.#parts;
     const digest = this.#digestOf(itemsOf(declared));
     try {
       outdated?.throwIfAborted();
-      if (this.isBehind(declared)) {
-        await this.#recordCopy(digest);
+      this.#items = itemsOf(declared);
+      if (standing === "followed") {
+        await this.#takeOver();
+        if (![basis, digest].includes(this.#record.current?.digest)) throw SUPERSEDED;
+        await this.#saveCopy(digest, standing);
+        if (this.#record.current?.digest !== digest) {
+          this.#checked = undefined;
+          await this.#record.addVersion(digest, path);
+        }
+        this.#checkPass = () => {
+          outdated?.throwIfAborted();
+          if (this.#record.current?.digest !== digest) throw SUPERSEDED;
+        };
+        await this.#run(plan, report);
+      } else {
+        await this.#saveCopy(digest, standing);
         if (local?.earlier === undefined) await local?.save(ledgerAfter(EMPTY_LEDGER, declared, []));
-        return report;
       }
-      await this.#takeOver();
-      if (this.#record.current === digest) await this.#recordCopy(digest);
-      else await this.#record.addCopy(this.#id, digest, "applied", this.#peers);
-      this.#checkPass = () => {
-        outdated?.throwIfAborted();
-        if (this.#record.current !== digest) throw SUPERSEDED;
-      };
-      await this.#run(declared, report);
+      this.#checked = declared;
       return report;
     } catch (error) {
       if (error !== outdated?.reason && error !== SUPERSEDED) throw error;
@@ -200,16 +247,16 @@ export class Provisioner {
     }
   }
 
-  /** Records that this member no longer has a users file, so that the cluster does not keep following its last one. */
+  /** Records that this member runs without a users file, so that its next file does not count as the usual one. */
   async withdraw(): Promise<void> {
-    if (this.#record.copyOf(this.#id) !== undefined) await this.#recordCopy(NO_FILE);
+    const { copies } = this.#parts;
+    if (this.#record.current !== undefined) await copies.save({ ...NO_COPY, ...copies.last, path: "" });
   }
 
-  async #run(all: Declarations, report: ProvisioningReport): Promise<void> {
+  async #run({ declared: all, held, target: declared }: Plan, report: ProvisioningReport): Promise<void> {
     const { identification, local } = this.#parts;
     const earlier = this.#record.ledger;
-    const [held, declared] = holdBack(this.#auth, earlier, all);
-    if (held.size > 0) report.problems.push("a doubtful prefix is not granted");
+    if (held.size > 0) report.problems.push("a doubtful prefix is not granted, and its role loses no permission");
     const people = declared.users.flatMap(({ name: user }): Item | [] =>
       identification.isPerson(user) && this.#auth.user(user) === undefined ? { kind: "user", user } : []
     );
@@ -221,7 +268,8 @@ export class Provisioner {
     const failed: Item[] = dormantPasswords(this.#auth, ledger, declared);
     const revocations = planRevocations(this.#auth, ledger, declared);
     const isDue = (item: Item): boolean => !ledger.applied.has(itemId(item));
-    await this.#reconciler.run(declared, { ...report, revocations, failed, isDue });
+    const resetsPasswords = this.#checked !== all;
+    await this.#reconciler.run(declared, { ...report, revocations, failed, resetsPasswords, isDue });
     const settled = ledgerAfter(ledger, declared, failed);
     await this.#record.save(settled);
     await local?.save(settled);
@@ -232,47 +280,78 @@ export class Provisioner {
     const ledger = this.#ledger;
     if (ledger === this.#record.ledger) return;
     await this.#record.save(ledger);
-    this.#inherited = undefined;
+    await this.#parts.copies.save(this.#lastCopy!);
     await this.#parts.local?.save(ledger);
+  }
+
+  /** Starts the cluster's record with what peers of 0.11.0 have applied, because their disks may never be upgraded. */
+  async #inherit(): Promise<void> {
+    const { members, ledgerExchange } = this.#parts.member;
+    const connected = members.filter(({ id }) => ledgerExchange.isConnected(id));
+    const lists = await Promise.all(connected.map(({ id }) => ledgerExchange.ask(id)));
+    const applied = byId(itemsOfIds(lists.flatMap((ids) => ids ?? [])));
+    // A peer may have started the record meanwhile.
+    await this.#catchUp();
+    if (this.#record.current !== undefined) return;
+    if (applied.size > 0) {
+      await this.#record.save({ ...EMPTY_LEDGER, applied });
+      await this.#record.addVersion(this.#digestOf(applied), "");
+    } else if (lists.includes(undefined)) {
+      throw new Error("a peer has not yet reported what it has applied of its users file");
+    }
   }
 
   /** The cluster's ledger, together with any of 0.11.0 that it has yet to take over. */
   get #ledger(): Ledger {
     const { ledger, current } = this.#record;
-    const earlier = this.#parts.local?.earlier ?? this.#inherited;
+    const earlier = this.#parts.local?.earlier;
     if (earlier === undefined) return ledger;
     // A member that had the current version, and then returned to 0.11.0, knows of the edits that the record has missed.
-    const isNewer = current !== undefined && this.#record.copyOf(this.#id) === current;
+    const isNewer = current !== undefined && this.#parts.copies.last?.digest === current.digest;
     if (isNewer) return { ...ledger, applied: earlier.applied, unsettled: earlier.unsettled };
     return ledgerOf((part) => new Map([...ledger[part], ...earlier[part]]));
   }
 
-  async #recordCopy(digest: string): Promise<void> {
-    if (this.#record.copyOf(this.#id) !== digest) await this.#record.addCopy(this.#id, digest, "seen", this.#peers);
+  get #lastCopy(): Copy | undefined {
+    const { copies, local } = this.#parts;
+    const earlier = local?.earlier;
+    return copies.last ?? (earlier && { ...NO_COPY, digest: this.#digestOf(earlier.applied), path: earlier.path });
+  }
+
+  async #saveCopy(digest: string, standing: Standing): Promise<void> {
+    const { copies, path } = this.#parts;
+    const last = this.#lastCopy;
+    const base = last?.digest === digest ? last.base : this.#record.current?.id ?? "";
+    await copies.save({ digest, base, isFollowed: standing === "followed", path });
+  }
+
+  /** What peers are told that this member has, or undefined while it does not know. */
+  get #reportedItems(): Items | undefined {
+    const { local } = this.#parts;
+    const hasCopy = local !== undefined && this.#record.current !== undefined;
+    return hasCopy ? this.#items : (local?.earlier ?? EMPTY_LEDGER).applied;
+  }
+
+  async #askForDigests(): Promise<(string | undefined)[]> {
+    const { id: ownId, members, ledgerExchange } = this.#parts.member;
+    // A member publishes its client URLs when it first starts, also after a restore. Until then, it has no copy.
+    const peers = members.filter(({ id, clientUrls }) => id !== ownId && clientUrls.length > 0);
+    const lists = await Promise.all(peers.map(({ id }) => ledgerExchange.ask(id)));
+    return lists.filter((ids) => ids?.length !== 0).map((ids) => ids && this.#digestOfIds(ids));
   }
 
   /** Identifies a version by its items (frozen). Comments, order and the values of passwords do not count. */
   #digestOf(items: Items): string {
-    if (!this.#digests.has(items)) {
-      const text = [...items.keys()].sort().join("\n");
-      this.#digests.set(items, this.#parts.crypto.sha256(utf8(text)).toHex());
-    }
+    if (!this.#digests.has(items)) this.#digests.set(items, this.#digestOfIds([...items.keys()]));
     return this.#digests.get(items)!;
+  }
+
+  #digestOfIds(ids: readonly string[]): string {
+    return this.#parts.crypto.sha256(utf8(ids.toSorted().join("\n"))).toHex();
   }
 
   get #auth(): AuthStore {
     return this.#changes.auth;
-  }
-
-  get #id(): string {
-    return idText(this.#parts.member.id);
-  }
-
-  get #peers(): Peer[] {
-    const { id: ownId, members, ledgerExchange } = this.#parts.member;
-    return members.flatMap(({ id }) =>
-      id === ownId ? [] : { id: idText(id), isConnected: ledgerExchange.isConnected(id) }
-    );
   }
 
   async #catchUp(): Promise<void> {

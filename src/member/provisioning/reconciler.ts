@@ -6,7 +6,7 @@ import type { AuthChanges } from "./auth_changes.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { type Grant, rangeId, rangeText } from "./grants.ts";
 import { type Item, type PasswordItem, roleItems, userItems } from "./ledger.ts";
-import { hasOtherAdministrator, hasPassword, type Identification, type Revocations } from "./revocations.ts";
+import { hasOtherAdministrator, hasPassword, type Identification, isInForce, type Revocations } from "./revocations.ts";
 
 export interface ProvisioningReport {
   /** The changes that this member made. */
@@ -20,6 +20,8 @@ export interface Pass extends ProvisioningReport {
   readonly revocations: Revocations;
   /** The items that could not be applied or revoked. The next pass tries them again. */
   readonly failed: Item[];
+  /** Whether a password that has been applied before is set again if the user now has another. */
+  readonly resetsPasswords: boolean;
   isDue(item: Item): boolean;
 }
 
@@ -105,8 +107,7 @@ export class Reconciler {
   async #revoke(grant: Grant, { changes, problems, failed, revocations }: Pass): Promise<void> {
     const { role } = grant;
     if (grant.kind === "permission") {
-      const isHeld = this.#auth.permissions(role)?.some((held) => rangeId(held) === rangeId(grant));
-      if (isHeld && await this.#changes.revokePermission(role, grant)) {
+      if (isInForce(this.#auth, grant) && await this.#changes.revokePermission(role, grant)) {
         changes.push(`revoked access to ${rangeText(grant)} from role ${role}`);
       }
       return;
@@ -165,12 +166,13 @@ export class Reconciler {
    * A user without a password gets an empty hash, which matches no password, rather than etcd's `no_password` option:
    * that option can never be changed, and root cannot be deleted and added again.
    */
-  async #applyAccount({ name, password }: DeclaredUser, { changes, isDue }: Pass): Promise<void> {
+  async #applyAccount({ name, password }: DeclaredUser, { changes, resetsPasswords, isDue }: Pass): Promise<void> {
     const storedHash = (): string => this.#storedHash(name);
     const before = storedHash();
     // A password that a member with newer declarations has revoked stays revoked. Root's is never revoked.
     const isRevoked = name !== ROOT && this.#auth.user(name)?.password.length === 0;
-    if (isRevoked && !isDue({ kind: "password", user: name })) return;
+    const keepsPassword = isRevoked || (!resetsPasswords && this.#auth.user(name) !== undefined);
+    if (keepsPassword && !isDue({ kind: "password", user: name })) return;
     let hashedPassword = password === undefined ? "" : await this.#hash(name, password);
     if (this.#auth.user(name) === undefined && await this.#changes.addUser(name, hashedPassword)) {
       changes.push(`added user ${name}`);

@@ -58,6 +58,13 @@ export function dormantPasswords(auth: AuthStore, { unsettled }: Ledger, declare
     .filter(({ user }) => !items.has(itemId({ kind: "user", user })) && hasPassword(auth, user));
 }
 
+/** Whether the cluster still has a grant or a password. */
+export function isInForce(auth: AuthStore, item: Grant | PasswordItem): boolean {
+  if (item.kind === "password") return hasPassword(auth, item.user);
+  if (item.kind === "membership") return auth.hasRole(item.user, item.role);
+  return auth.permissions(item.role)?.some((held) => rangeId(held) === rangeId(item)) ?? false;
+}
+
 export function hasPassword(auth: AuthStore, user: string): boolean {
   return (auth.user(user)?.password.length ?? 0) > 0;
 }

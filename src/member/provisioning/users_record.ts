@@ -1,8 +1,8 @@
 /**
- * The cluster's record of the users file: its ledger, and which version of the file each member has. It consists of two
- * kinds of text in a `RecordRole` (frozen):
+ * The cluster's record of the users file: its ledger, and the versions that were applied. It consists of two kinds of
+ * text in a `RecordRole` (frozen):
  *
- *     copy SEQUENCE MEMBER DIGEST applied|seen      a member's copy has become this version
+ *     version SEQUENCE DIGEST PATH                  a member has begun to apply this version, from this path
  *     applied|unsettled|held|created                these items are in that part of the ledger
  *     ITEM_ID
  *     ...
@@ -17,29 +17,22 @@ export const USERS_RECORD_ROLE = "keelson:users-file";
 
 /** A batch is closed once it has this many characters. */
 const BATCH_LENGTH = 32 << 10;
-/** How many changes of copies are remembered, in addition to the last one of each member. */
-const COPIES_MAX = 100;
-const COPY = /^copy (\d+) ([0-9a-f]+) ([0-9a-f]+) (applied|seen)$/;
+/** How many versions are remembered. */
+const VERSIONS_MAX = 100;
+const VERSION = /^version ((\d+) ([0-9a-f]+)) (.*)$/s;
 
-interface Copy {
-  readonly text: string;
+export interface Version {
+  /** This differs from the ID of an earlier version with the same digest. */
+  readonly id: string;
   readonly sequence: number;
-  readonly memberId: string;
   readonly digest: string;
-  /** The member has made this version the current one. */
-  readonly isApplied: boolean;
+  readonly path: string;
 }
 
 interface Batch {
   readonly text: string;
   readonly part: keyof Ledger;
   readonly ids: readonly string[];
-}
-
-/** Another member of the cluster. */
-export interface Peer {
-  readonly id: string;
-  readonly isConnected: boolean;
 }
 
 export class UsersRecord {
@@ -63,40 +56,23 @@ export class UsersRecord {
     return this.#ledgers.get(texts)!;
   }
 
-  /** The digest of the version that the cluster follows, or undefined if none has been applied. */
-  get current(): string | undefined {
-    return this.#copies().findLast(({ isApplied }) => isApplied)?.digest;
+  /** The versions, oldest first. Equal sequence numbers stay in the role's order, which all members share. */
+  get versions(): Version[] {
+    return [...this.#role.texts].flatMap((text) => {
+      const [, id, sequence, digest, path] = VERSION.exec(text) ?? [];
+      return id === undefined ? [] : { id, sequence: Number(sequence), digest, path };
+    }).sort((a, b) => a.sequence - b.sequence);
   }
 
-  /** Returns the digest of the version that a member last had. */
-  copyOf(memberId: string): string | undefined {
-    return this.#copies().findLast((copy) => copy.memberId === memberId)?.digest;
+  /** The version that the cluster follows, or undefined if none has been applied. */
+  get current(): Version | undefined {
+    return this.versions.at(-1);
   }
 
-  /**
-   * Whether the cluster is to follow the version `digest` of a member that had the version `own` before.
-   *
-   * Nothing in a file says which version is newer, and an edit may restore an earlier one. So the order comes from the
-   * members: one that had the current version and now has another is ahead, and one that has missed it is behind.
-   */
-  follows(digest: string, own: string | undefined, peers: readonly Peer[]): boolean {
-    const { current } = this;
-    if (current === undefined || current === digest || current === own) return true;
-    const holders = peers.filter(({ id }) => this.copyOf(id) === current);
-    if (holders.length === 0) return true;
-    // An unknown version is an edit if it comes with a new member, or if no holder is up to receive it. Otherwise it
-    // may be one that the holders have skipped.
-    const isUnknown = digest !== own && this.#copies().every((copy) => copy.digest !== digest);
-    return isUnknown && (own === undefined || !holders.some(({ isConnected }) => isConnected));
-  }
-
-  /** Records a member's version. With "applied", it also becomes the current one. Forgets the oldest versions. */
-  async addCopy(memberId: string, digest: string, use: "applied" | "seen", peers: readonly Peer[]): Promise<void> {
-    const copies = this.#copies();
-    await this.#role.add(`copy ${(copies.at(-1)?.sequence ?? 0) + 1} ${memberId} ${digest} ${use}`);
-    const needed = peers.map(({ id }) => copies.findLast((copy) => copy.memberId === id));
-    needed.push(copies.findLast(({ isApplied }) => isApplied));
-    for (const copy of copies.slice(0, -COPIES_MAX)) if (!needed.includes(copy)) await this.#role.remove(copy.text);
+  /** Makes a version the current one, and forgets the oldest ones. */
+  async addVersion(digest: string, path: string): Promise<void> {
+    await this.#role.add(`version ${(this.current?.sequence ?? 0) + 1} ${digest} ${path}`);
+    for (const old of this.versions.slice(0, -VERSIONS_MAX)) await this.#role.remove(`version ${old.id} ${old.path}`);
   }
 
   /** Replaces the ledger. New batches precede the removal of old ones, so that an interruption loses no item. */
@@ -111,15 +87,6 @@ export class UsersRecord {
       for (const text of batchTexts(part, missing)) await this.#role.add(text);
     }
     for (const { text } of outdated) await this.#role.remove(text);
-  }
-
-  /** Returns the copies, oldest first. Equal sequence numbers stay in the role's order, which all members share. */
-  #copies(): Copy[] {
-    return [...this.#role.texts].flatMap((text) => {
-      const [, sequence, memberId, digest, use] = COPY.exec(text) ?? [];
-      if (use === undefined) return [];
-      return { text, sequence: Number(sequence), memberId, digest, isApplied: use === "applied" };
-    }).sort((a, b) => a.sequence - b.sequence);
   }
 
   #batches(): Batch[] {

@@ -27,7 +27,12 @@ const ItemList = v.array(v.variant("kind", [
     rangeEnd: Bytes,
   }),
 ]));
-const FileSchema = v.object({ applied: ItemList, unsettled: ItemList, isCopy: v.optional(v.boolean()) });
+const FileSchema = v.object({
+  usersFile: v.string(),
+  applied: ItemList,
+  unsettled: ItemList,
+  isCopy: v.optional(v.boolean()),
+});
 
 export interface LedgerFileParts {
   readonly disk: Disk;
@@ -41,7 +46,7 @@ export interface LedgerFileParts {
 /** All methods reject with DiskError. */
 export class LedgerFile implements LocalLedger {
   readonly #parts: LedgerFileParts;
-  earlier: Ledger | undefined;
+  earlier: LocalLedger["earlier"];
   /** The content of the file, or undefined if a failed write has left it unknown. */
   #text: string | undefined;
 
@@ -59,7 +64,8 @@ export class LedgerFile implements LocalLedger {
     if (!success) {
       log.warn("ignoring the damaged record of the users file on this member's disk", { path });
     } else if (!output.isCopy) {
-      file.earlier = { ...EMPTY_LEDGER, applied: byId(output.applied), unsettled: byId(output.unsettled) };
+      const { usersFile, applied, unsettled } = output;
+      file.earlier = { ...EMPTY_LEDGER, applied: byId(applied), unsettled: byId(unsettled), path: usersFile };
     }
     return file;
   }

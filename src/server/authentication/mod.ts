@@ -9,8 +9,9 @@
  *    disabled.
  * 3. An invalid file changes nothing. Nor does one that seems half-saved, and a rescue file revokes nothing.
  * 4. Only the settings and the replicated state decide whether a member may serve without authentication.
+ * 5. After a restore, a member serves no client before it has tried to revoke what has since left the file.
  *
- * Read: text_files, users_format, users_worker, users_file, ledger_file, users_review, root_credential,
+ * Read: text_files, users_format, users_worker, users_file, ledger_file, copy_file, users_review, root_credential,
  * protection, open_access, setup, metrics.
  */
 

@@ -7,6 +7,7 @@ import { systemCrypto } from "../../io/system/mod.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import {
+  COPY_PATH,
   type Declarations,
   type Item,
   LEDGER_PATH,
@@ -15,8 +16,10 @@ import {
   type Protection,
   Provisioner,
   type ProvisioningReport,
+  type Standing,
 } from "../../member/mod.ts";
 import { isProviderName } from "../../transport/tokens/mod.ts";
+import { openCopyFile } from "./copy_file.ts";
 import type { LedgerFile } from "./ledger_file.ts";
 import { missingCredentialProblem, type OpenAccessConfig, openAddressProblem } from "./open_access.ts";
 import { protectionOf } from "./protection.ts";
@@ -28,16 +31,21 @@ import { UsersReview } from "./users_review.ts";
 const POLL_MS = 1000;
 /** A file that drops a grant must stay the same for this long, because a part of a file is often valid YAML. */
 const REVOCATION_DELAY_MS = 10_000;
+/** A member whose copy is not followed asks its peers again after this time. */
+const COMPARISON_INTERVAL_MS = 3000;
+/** A restored member waits this long for its revocations to begin, so that a faulty file does not keep it down. */
+const FIRST_REVOCATION_WAIT_MS = 3 * REVOCATION_DELAY_MS;
 const RETRY_MS = 100;
 const WARNING_INTERVAL_MS = 30_000;
 
 const RESCUE_NOTICE = "the file only rescues an administrator, so it revokes nothing. Remove it once you can log in. " +
   'To revoke all that it lacks, add "roles: []"';
 
-interface PassInput {
+interface Passed {
   readonly declared: Declarations;
   readonly recorded: object;
-  readonly isBehind: boolean;
+  /** When another pass is due although nothing has changed on this member. */
+  readonly untilMs: number;
 }
 
 export interface AuthenticationParts {
@@ -60,7 +68,8 @@ export class AuthenticationSetup {
   /** Since when every poll has read `#lastRead`. Undefined before the first poll, and after one that has failed. */
   #unchangedSinceMs: number | undefined;
   /** What the last complete pass began with. Another one is due once any of that has changed. */
-  #passed: PassInput | undefined;
+  #passed: Passed | undefined;
+  #standing: Standing | undefined;
   /** Aborts the current attempt to apply the users file, when the file changes or cannot be read. */
   #pass: AbortController | undefined;
   /** The current error message of each stage, or "" if the stage last succeeded. */
@@ -98,7 +107,7 @@ export class AuthenticationSetup {
    * applied all that was committed before it started.
    */
   async start(member: Member): Promise<void> {
-    const { log, config, environment } = this.#parts;
+    const { tasks, log, disk, config, environment } = this.#parts;
     if (!member.facade.access.isEnabled) refuse(openAddressProblem(config, environment));
     const { provider, clientSecurity } = config;
     const byOidc = (user: string): boolean => provider !== undefined && isProviderName(user, provider);
@@ -108,7 +117,9 @@ export class AuthenticationSetup {
       isPerson: (user: string) => byOidc(user) && user.startsWith(provider!.usernamePrefix),
     };
     const local = await this.#openLedger(member);
-    const provisioner = new Provisioner({ member, crypto: systemCrypto, identification, local });
+    const copies = await openCopyFile(disk, `${config.dataDir}/${COPY_PATH}`);
+    const path = config.authUsersFile && resolve(config.authUsersFile);
+    const provisioner = new Provisioner({ member, crypto: systemCrypto, identification, local, copies, path });
     // Only a new cluster needs a valid users file. A typing error must not keep another down after a power failure.
     if (provisioner.isClusterNew) this.#lastRead = this.#file?.read();
     if (provisioner.isClusterNew && requiresAuthentication(environment)) this.checkFounding();
@@ -133,7 +144,14 @@ export class AuthenticationSetup {
       });
     }
     this.#provisioner = provisioner;
-    this.#parts.tasks.run(() => this.#file ? this.#poll(this.#file, provisioner) : this.#withdraw(provisioner));
+    const file = this.#file;
+    if (file !== undefined && provisioner.isNewToRecord) await this.#revokeBeforeServing(file, provisioner);
+    else tasks.run(() => file ? this.#poll(file, provisioner) : this.#withdraw(provisioner));
+  }
+
+  /** Whether the member's next start would be refused if authentication were disabled. */
+  get isAddressExposed(): boolean {
+    return openAddressProblem(this.#parts.config, this.#parts.environment) !== undefined;
   }
 
   /** The warnings about access that the settings may not mean. */
@@ -144,7 +162,7 @@ export class AuthenticationSetup {
     const isMissing = isOpenByMistake && provisioner?.wasEverEnabled === false;
     return [
       ...isMissing ? [condition("AUTHENTICATION_MISSING", { reason: this.#whyDisabled(provisioner) })] : [],
-      ...this.#passed?.isBehind ? [condition("USERS_FILE_DIFFERS", {})] : [],
+      ...this.#passed && this.#standing !== "followed" ? [condition("USERS_FILE_DIFFERS", {})] : [],
       ...this.#review.conditions,
     ];
   }
@@ -220,6 +238,23 @@ export class AuthenticationSetup {
     }
   }
 
+  /** Starts to poll, and resolves once restored data no longer gives the access that the file has since dropped. */
+  async #revokeBeforeServing(file: UsersFile, provisioner: Provisioner): Promise<void> {
+    const { tasks, log } = this.#parts;
+    const deadlineMs = tasks.monotonicMs() + FIRST_REVOCATION_WAIT_MS;
+    await this.#poll(file, provisioner);
+    const mustWait = (): boolean => {
+      const isSettled = this.#standing === "differing" || (this.#standing === "followed" && this.#passed !== undefined);
+      const isOverdue = tasks.monotonicMs() >= deadlineMs && this.#pass === undefined;
+      return !isSettled && !isOverdue && this.#lastRead !== undefined && provisioner.hasUnrevoked(this.#lastRead);
+    };
+    if (mustWait()) log.info("comparing the grants with --auth-users-file before serving clients");
+    while (mustWait()) {
+      tasks.throwIfStopped();
+      await tasks.sleep(POLL_MS / 2);
+    }
+  }
+
   async #poll(file: UsersFile, provisioner: Provisioner): Promise<void> {
     const { tasks } = this.#parts;
     try {
@@ -245,19 +280,30 @@ export class AuthenticationSetup {
   }
 
   async #applyIfDue(declared: FileDeclarations, unchangedMs: number, provisioner: Provisioner): Promise<void> {
-    const input: PassInput = { declared, recorded: provisioner.recorded, isBehind: provisioner.isBehind(declared) };
+    const { tasks } = this.#parts;
+    const { recorded } = provisioner;
     const last = this.#passed;
-    if (last?.declared === declared && last.recorded === input.recorded && last.isBehind === input.isBehind) return;
+    if (last?.declared === declared && last.recorded === recorded && tasks.monotonicMs() < last.untilMs) return;
     const { signal } = this.#pass = new AbortController();
     try {
-      const dropped = await provisioner.prepare(declared);
-      if (dropped.length > 0 && isRescue(declared)) {
-        const { changes, problems } = await provisioner.grantUnrecorded(declared);
-        this.#report({ changes, problems: [...problems, RESCUE_NOTICE] });
-        this.#passed = input;
-      } else if (this.#isSavedWhole(declared, dropped, unchangedMs)) {
-        this.#report(await provisioner.apply(declared, signal));
-        if (!signal.aborted) this.#passed = input;
+      const plan = await provisioner.prepare(declared);
+      const isFollowed = plan.standing === "followed";
+      if (provisioner.isAtOtherPath && hasOnlyAdministrator(declared) && (plan.dropped.length > 0 || !isFollowed)) {
+        if (last?.declared !== declared) {
+          const { changes, problems } = await provisioner.grantUnrecorded(declared);
+          this.#report({ changes, problems: [...problems, RESCUE_NOTICE] });
+        }
+        this.#standing = "followed";
+        this.#passed = { declared, recorded, untilMs: Infinity };
+      } else {
+        // An earlier pass with another standing says nothing of this one.
+        if (this.#standing !== plan.standing) this.#passed = undefined;
+        this.#standing = plan.standing;
+        if (this.#isSavedWhole(declared, plan.dropped, unchangedMs)) {
+          this.#report(await provisioner.apply(plan, signal));
+          const untilMs = isFollowed ? Infinity : tasks.monotonicMs() + COMPARISON_INTERVAL_MS;
+          if (!signal.aborted) this.#passed = { declared, recorded, untilMs };
+        }
       }
       this.#errors.apply = "";
     } catch (error) {
@@ -298,8 +344,8 @@ export class AuthenticationSetup {
   }
 }
 
-/** Whether the file has no roles, and declares only one administrator with a password. */
-function isRescue({ users: [user, ...others], absentLists }: FileDeclarations): boolean {
+/** Whether the file has no roles, and declares only one administrator with a password, as a rescue file does. */
+function hasOnlyAdministrator({ users: [user, ...others], absentLists }: FileDeclarations): boolean {
   if (!absentLists.includes("roles") || user?.password === undefined || others.length > 0) return false;
   return user.name === "root" || user.roles.includes("root");
 }

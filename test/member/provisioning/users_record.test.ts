@@ -13,13 +13,10 @@ async function open(beforeEach = () => {}) {
 
 const usersNamed = (...names: string[]) => byId(names.map((user): Item => ({ kind: "user", user })));
 
-test("old versions are forgotten, except the current one and the last of each member", async () => {
+test("old versions are forgotten", async () => {
   const { clock, role, record } = await open();
-  const peers = [{ id: "b", isConnected: false }];
-  await clock.run(record.addCopy("b", "b0", "seen", []));
-  await clock.run(record.addCopy("c", "c0", "applied", peers));
-  for (let i = 0; i < 120; i++) await clock.run(record.addCopy("a", `${i}`, "seen", peers));
-  expect([record.current, record.copyOf("b"), record.copyOf("a"), role.texts.size]).toEqual(["c0", "b0", "119", 103]);
+  for (let i = 0; i < 120; i++) await clock.run(record.addVersion(`${i}`, "/a path\n"));
+  expect([record.current, role.texts.size]).toMatchObject([{ digest: "119", path: "/a path\n" }, 100]);
 });
 
 test("thousands of items take a few writes, and dropping one rewrites only its batch", async () => {
@@ -49,6 +46,6 @@ test("an interrupted save loses no item", async () => {
 
 test("texts that an administrator has added to the role are ignored", async () => {
   const { clock, role, record } = await open();
-  for (const text of ["anything", "copy of nothing", "applied\n{"]) await clock.run(role.add(text));
+  for (const text of ["anything", "version of nothing", "applied\n{"]) await clock.run(role.add(text));
   expect([record.current, record.ledger]).toEqual([undefined, EMPTY_LEDGER]);
 });

@@ -42,6 +42,7 @@ function keysOf({ member: { keyspace: { auth } } }: TestMember, user = "ann"): s
 /** The members of the current test's cluster. */
 const members = new Set<Copy>();
 let lastId = 0n;
+const peerOf = (id: bigint): Copy => [...members].find((copy) => copy.id === id)!;
 
 /** A member with its copy of the file. Several share a server, which stands for the replicated state. */
 class Copy {
@@ -51,6 +52,7 @@ class Copy {
   server: TestMember;
   setup!: AuthenticationSetup;
   #tasks: TaskGroup | undefined;
+  #itemIds: (() => Iterable<string> | undefined) | undefined;
 
   constructor(server: TestMember, name: string) {
     this.server = server;
@@ -121,18 +123,31 @@ class Copy {
   get #member(): Member {
     const { member } = this.server;
     const { clusterId, keyspace, facade, impairments, conditions } = member;
-    const isConnected = (id: bigint) => [...members].some((copy) => copy.id === id && !copy.#tasks?.isStopped);
+    const ledgerExchange = {
+      serve: (itemIds: () => Iterable<string> | undefined) => void (this.#itemIds = itemIds),
+      isConnected: (id: bigint) => id !== this.id && peerOf(id).#tasks?.isStopped === false,
+      ask(id: bigint) {
+        const ids = this.isConnected(id) ? peerOf(id).#itemIds?.() : undefined;
+        return Promise.resolve(ids && [...ids]);
+      },
+    };
     return {
       ...{ id: this.id, clusterId, keyspace, facade, impairments, conditions },
       get members() {
-        return [...members].map(({ id }) => ({ id, clientUrls: [] }));
+        return [...members].map((copy) => ({ id: copy.id, clientUrls: copy.#tasks ? ["https://member"] : [] }));
       },
-      ledgerExchange: { serve() {}, collect: () => Promise.resolve(new Set()), isConnected },
+      ledgerExchange,
       linearizableRead: member.linearizableRead.bind(member),
     } as unknown as Member;
   }
 
   async restart(settings: object = {}): Promise<void> {
+    await this.begin(settings);
+    await this.server.clock.advance(SETTLED_MS);
+  }
+
+  /** Resolves as soon as the member would serve clients. */
+  async begin(settings: object = {}): Promise<void> {
     const { clock, disk } = this.server;
     this.stop();
     const tasks = this.#tasks = new TaskGroup(clock);
@@ -147,8 +162,10 @@ class Copy {
     };
     await clock.run(disk.makeDirectory(`${this.#name}/member`));
     this.setup = await AuthenticationSetup.open({ tasks, log: this.log, disk, environment: {}, config });
-    await clock.run(this.setup.start(this.#member));
-    await clock.advance(SETTLED_MS);
+    let isServing = false;
+    const started = this.setup.start(this.#member).finally(() => isServing = true);
+    while (!isServing) await clock.advance(100);
+    await started;
   }
 }
 
@@ -223,12 +240,72 @@ test("a member that passes through versions that the cluster has left repeats no
   expect(keysOf(server)).toEqual(["c"]);
 });
 
-test("an edit that comes with a new member revokes, and a new member with an older copy changes nothing", async () => {
-  const [server] = await startWith(annWith("a", "b"));
-  await Copy.start(server, "second", annWith("a", "c"));
-  expect(keysOf(server)).toEqual(["a", "c"]);
-  const third = await Copy.start(server, "third", annWith("a", "b"));
-  expect([keysOf(server), third.codes]).toEqual([["a", "c"], ["USERS_FILE_DIFFERS"]]);
+test("a new member with another file changes nothing while a member has the current one, even if that is down", async () => {
+  const [server, first] = await startWith(annWith("a", "b"));
+  const second = await Copy.start(server, "second", annWith("a", "c"));
+  expect([keysOf(server), second.codes]).toEqual([["a", "b"], ["USERS_FILE_DIFFERS"]]);
+  first.stop();
+  await second.restart();
+  expect([keysOf(server), second.codes]).toEqual([["a", "b"], ["USERS_FILE_DIFFERS"]]);
+  first.remove();
+  await server.clock.advance(SETTLED_MS);
+  expect([keysOf(server), second.codes]).toEqual([["a", "c"], []]);
+});
+
+test("a copy that has missed an edit never applies, until it is edited", async () => {
+  const [server, first] = await startWith(annWith("a", "b"));
+  const second = await Copy.start(server, "second", annWith("a", "b"));
+  await first.edit(annWith("a"));
+  first.remove();
+  await server.clock.advance(SETTLED_MS);
+  await second.restart();
+  expect([keysOf(server), second.codes]).toEqual([["a"], ["USERS_FILE_DIFFERS"]]);
+  await second.edit(annWith("c"));
+  expect([keysOf(server), second.codes]).toEqual([["c"], []]);
+});
+
+test("a member that joins with the same file, or with another, writes nothing", async () => {
+  const [server] = await startWith(annWith("a"));
+  const { auth } = server.member.keyspace;
+  const { revision } = auth;
+  await Copy.start(server, "second", annWith("a"));
+  await Copy.start(server, "third", annWith("b"));
+  expect(auth.revision).toBe(revision);
+});
+
+/** Returns a member on a new disk, which has yet to start. */
+function newMember(server: TestMember, name: string, text: string): Copy {
+  const copy = new Copy(server, name);
+  members.add(copy);
+  copy.write(text);
+  return copy;
+}
+
+test("a restored member revokes before it serves, although another has not started", async () => {
+  const [server, lost] = await startWith(annWith("a", "b"));
+  lost.remove();
+  newMember(server, "absent", annWith("a"));
+  await newMember(server, "restored", annWith("a")).begin();
+  expect(keysOf(server)).toEqual(["a"]);
+});
+
+test.each(["", "users: ["])(
+  "a restored member with the half-saved file %j serves, and revokes nothing",
+  async (text) => {
+    const [server, lost] = await startWith(annWith("a", "b"));
+    lost.remove();
+    await newMember(server, "restored", text).restart();
+    expect(keysOf(server)).toEqual(["a", "b"]);
+  },
+);
+
+test("neither a restart nor a join waits for the delay of a revocation", async () => {
+  const [server, first] = await startWith(annWith("a", "b"));
+  const startMs = server.clock.monotonicMs();
+  await newMember(server, "second", annWith("c")).begin();
+  first.write(annWith("a"));
+  await first.begin();
+  expect(server.clock.monotonicMs() - startMs).toBeLessThan(2000);
 });
 
 test.each<[string, (copy: Copy) => unknown]>([
@@ -302,11 +379,34 @@ test("once the record is deleted, what the file has granted counts as granted by
 test.each(["root", "admin"])("a rescue file for %s revokes nothing, and is not recorded", async (name) => {
   const [server, copy] = await startWith(fileOf({ app: ["a"] }, { ann: ["app"] }));
   writeFileSync(join(directory, "new-password"), "new");
-  await copy.edit(JSON.stringify({ users: [{ name, "password-file": "new-password", roles: ["root"] }] }), 60_000);
+  const users = [{ name, "password-file": "new-password", roles: ["root"] }];
+  writeFileSync(join(directory, "rescue"), JSON.stringify({ users }));
+  await copy.restart({ authUsersFile: join(directory, "rescue") });
   await server.call(Auth.method.userList, {}, await logIn(server, name, "new"));
   expect([keysOf(server), copy.setup.isFileFailing]).toEqual([["a"], true]);
-  await copy.edit(annWith("b"));
+  copy.write(annWith("b"));
+  await copy.restart();
   expect([keysOf(server), server.member.keyspace.auth.hasRole(name, "root")]).toEqual([["b"], true]);
+});
+
+const TWO_ADMINISTRATORS = JSON.stringify({ users: [ROOT, { ...ROOT, name: "eve" }] });
+
+test.each<[string, string[], (copy: Copy) => Promise<unknown>]>([
+  ["as an edit", ["root"], (copy) => copy.server.clock.advance(SETTLED_MS)],
+  ["at a restart", ["root"], (copy) => copy.restart()],
+  ["on a new machine", ["root"], (copy) => {
+    copy.remove();
+    return newMember(copy.server, "new", "").restart({ authUsersFile: join(directory, "data") });
+  }],
+  ["after a start without a file", ["eve", "root"], async (copy) => {
+    await copy.restart({ authUsersFile: "" });
+    await copy.restart();
+  }],
+])("a file with only root that comes %s leaves the administrators %j", async (_, left, arrive) => {
+  const [server, copy] = await startWith(TWO_ADMINISTRATORS);
+  copy.write(JSON.stringify({ users: [ROOT] }));
+  await arrive(copy);
+  expect(server.member.keyspace.auth.holdersOf("root")).toEqual(left);
 });
 
 /** Returns a cluster without a record, in which ann may read `keys`. */
@@ -406,13 +506,31 @@ test("a doubtful new prefix is held back and the rest applies, until key and ran
   expect([keysOf(server, "green"), copy.codes, copy.setup.isFileFailing]).toEqual([["/t/"], [], false]);
 });
 
+test("a role keeps what it has while a permission is held back, which the next tenant does not get either", async () => {
+  const [server, copy] = await startWith(tenantsWith(TENANTS));
+  const slip = { prefix: "/t/" };
+  await copy.edit(tenantsWith({ red: slip, blue: slip }));
+  await copy.edit(tenantsWith({ red: slip, blue: slip, green: slip }));
+  expect(["red", "blue", "green"].map((user) => keysOf(server, user))).toEqual([["/t/red/"], ["/t/blue/"], []]);
+  await copy.edit(tenantsWith({ red: { prefix: "/r/" }, blue: { prefix: "/b/" } }));
+  expect([keysOf(server, "red"), copy.codes]).toEqual([["/r/"], []]);
+});
+
+test("a doubtful prefix whose access is widened keeps its earlier access", async () => {
+  const [server, copy] = await startWith(tenantsWith({ all: { key: "/", "range-end": "0" } }));
+  await copy.edit(tenantsWith({ all: { prefix: "/", access: "readwrite" } }));
+  expect(server.member.keyspace.auth.permissions("all")).toMatchObject([{ type: 0, key: utf8("/") }]);
+});
+
 test("a prefix stays held back after the grants that raised the doubt are revoked", async () => {
   const [server, copy] = await startWith(tenantsWith(TENANTS));
-  const slipped = tenantsWith({ red: { prefix: "/t/" }, blue: { prefix: "/t/" } });
+  await copy.edit(tenantsWith({ green: { prefix: "/t/" } }));
+  const slipped = tenantsWith({ green: { prefix: "/t/" }, pink: { prefix: "/t/" } });
   await copy.edit(slipped);
   await copy.restart();
   await Copy.start(server, "second", slipped);
-  expect([keysOf(server, "red"), keysOf(server, "blue"), copy.codes]).toEqual([[], [], ["USERS_FILE_DOUBTFUL"]]);
+  expect(["red", "green", "pink"].flatMap((user) => keysOf(server, user))).toEqual([]);
+  expect(copy.codes).toEqual(["USERS_FILE_DOUBTFUL"]);
   await copy.edit(tenantsWith(TENANTS));
   expect([keysOf(server, "red"), copy.codes]).toEqual([["/t/red/"], []]);
 });
@@ -491,6 +609,19 @@ test("a removed user who is declared again without a password loses it", async (
   expect([await canLogIn(server, "ann"), copy.setup.isFileFailing]).toEqual([true, false]);
   await copy.edit(WITHOUT_PASSWORD);
   expect(await canLogIn(server, "ann")).toBe(false);
+});
+
+test("a member whose file has not changed does not set a rotated password back", async () => {
+  const [server] = await startWith(WITH_PASSWORD);
+  writeFileSync(join(directory, "rotated"), "rotated");
+  await Copy.start(server, "new", fileOf({}, {}, [ROOT, { ...ANN, "password-file": "rotated" }]));
+  expect(await canLogIn(server, "ann")).toBe(false);
+  // Any change of the record makes every member compare its copy again.
+  const grant = { name: USERS_RECORD_ROLE, perm: permissionOf("r note") };
+  await server.call(Auth.method.roleGrantPermission, grant, await logIn(server, "root", "secret"));
+  const { revision } = server.member.keyspace.auth;
+  await server.clock.advance(SETTLED_MS);
+  expect([await canLogIn(server, "ann"), server.member.keyspace.auth.revision]).toEqual([false, revision]);
 });
 
 test("a member with an older copy does not set a revoked password again", async () => {

@@ -103,7 +103,7 @@ test("after a power failure at any step, the next start completes the setup", as
   }
 });
 
-test("without a record in the cluster, a member takes over what its peers have applied, and waits to learn that", async () => {
+test("without a record in the cluster, a member takes over what its peers have applied, and follows them", async () => {
   const cluster = await SimulatedCluster.start(3, { passwords });
   await cluster.ready();
   const start = async (index: number, settings: object) => {
@@ -129,6 +129,12 @@ test("without a record in the cluster, a member takes over what its peers have a
   expect([auth.userNames(), setup.isFileFailing]).toEqual([["eve", "root"], true]);
   ledgerExchange.serve(() => JSON.parse(utf8Text(applied.body)));
   await cluster.clock.advance(12_500);
+  expect([auth.userNames(), auth.holdersOf("app")]).toEqual([["eve", "root"], ["eve"]]);
+  expect(codesOf(setup)).toContain("USERS_FILE_DIFFERS");
+
+  // Both other members now run without a file.
+  for (const index of [0, 2]) cluster.machines[index].running.ledgerExchange.serve(() => []);
+  await cluster.clock.advance(5000);
   expect([auth.userNames(), auth.holdersOf("app"), setup.isFileFailing]).toEqual([["bob", "eve", "root"], [], false]);
   expect(setup.conditions).toMatchObject([{ code: "GRANTS_MISSING" }]);
   tasks.stop();
@@ -195,6 +201,16 @@ test.each([
   if (message === undefined) expect(() => setup.checkFounding()).not.toThrow();
   else expect(() => setup.checkFounding()).toThrow(message);
 });
+
+test.each([[{}, true], [{ ALLOW_NONE_AUTHENTICATION: "yes" }, false]])(
+  "with %j, an address that Keelson chose needs authentication: %j",
+  async (environment, isExposed) => {
+    const { clock, disk } = await startMember();
+    const parts = { tasks: new TaskGroup(clock), log: new RecordingLog(), disk, environment };
+    const config = { ...NO_SETTINGS, chosenNetworkUrl: "http://10.0.0.1:2379" };
+    expect((await AuthenticationSetup.open({ ...parts, config })).isAddressExposed).toBe(isExposed);
+  },
+);
 
 test("the file is followed: only differences are written, nothing is deleted, and a broken one changes nothing", async () => {
   const server = await startMember();
