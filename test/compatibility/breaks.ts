@@ -26,7 +26,7 @@ export const BREAKS: readonly Break[] = [
   },
   { title: "A backup without an owner needs `--timeline` if it has several histories." },
   { title: "A backup that never held a key counts as a backup." },
-  { title: "Only an unchanged key proves that a snapshot is the cluster's own." },
+  { title: "A rollback from a saved snapshot needs `--force` once its revision is compacted." },
   {
     title: "A restore of several members needs `--continue-at`.",
     edits: ["docs/backup.md", "docs/disaster-recovery.md"].flatMap((page) => [

@@ -28,11 +28,11 @@ export interface Origin {
   /** The flags that select the same state at any later time. */
   readonly words: readonly string[];
   readonly caveat?: string | undefined;
-  /** The identity of a backup's cluster. */
-  readonly identity?: IncarnationId;
+  /** The identity that a backup or a data directory records. */
+  readonly identity?: IncarnationId | undefined;
   /** The identities of the clusters that a backup shows to be restored from the state's cluster. */
   readonly descendants?: readonly IncarnationId[];
-  /** The IDs of a snapshot's members, which are all that identifies its cluster. */
+  /** The IDs of a snapshot's members, which are all that a saved snapshot records of its cluster. */
   readonly memberIds?: readonly bigint[];
   /** Releases the files that were opened to read the keys from a backup or a snapshot. */
   readonly close?: () => Promise<void>;
@@ -83,7 +83,7 @@ export async function snapshotOrigin(
   }
   const acceptsLoss = flags.boolean("to-last-readable");
   const { loadSnapshot } = await snapshotLoader();
-  const { state, close } = await loadSnapshot(path, console, { acceptsLoss }).catch(async (error) => {
+  const { state, history, close } = await loadSnapshot(path, console, { acceptsLoss }).catch(async (error) => {
     if (!await earlierExport(systemDisk, path).catch(() => false)) throw error;
     throw badArguments(`${path} is an export file, not a snapshot\nUse \`keelson import FILE --prune\`.`);
   });
@@ -98,6 +98,7 @@ export async function snapshotOrigin(
     revision,
     description: `revision ${revision} of ${path}`,
     words: ["--from", path, "--to-revision", `${revision}`],
+    identity: history && identityOf(history),
     memberIds: state.members.map(({ id }) => id),
     close,
   };

@@ -86,14 +86,14 @@ export async function originDoubt(
     `${name} ${evidence}: it is from another cluster, or from before a restore. Check --endpoints.`;
   const evidence = await membersEvidence(session, memberIds) ?? await revisionEvidence(session, prefix, revision);
   if (evidence !== undefined) return foreign(evidence);
-  // Snapshots and etcd's backups have no marks, so only their keys tell them from a cluster with the same IDs.
+  // Saved snapshots and etcd's files have no marks, so only the cluster's history can confirm them.
   const comparison = await compareWithPast(session.caller, prefix, source, revision);
   if (comparison.kind === "differs") {
     return foreign(`differs in ${keyText(comparison.key)} from this cluster's revision ${revision}`);
   }
   if (comparison.kind === "agrees" || (identity !== undefined && sharesMark(identity, own))) return undefined;
-  return `Nothing confirms that ${name} is from this cluster, which has no value of its revision ${revision} left to ` +
-    "compare. Check --endpoints.";
+  return `Nothing confirms that ${name} is from this cluster: other clusters can have the same IDs, and revision ` +
+    `${revision} is compacted, so it cannot be compared. Check the file and --endpoints.`;
 }
 
 async function membersEvidence(session: Session, memberIds: readonly bigint[]): Promise<string | undefined> {

@@ -115,7 +115,7 @@ function walBeside(path: string): string {
  * Returns the path of a database file in a member's directory, or undefined for a lone copy. `path` may be a link to
  * that file, and the directory may be a renamed copy.
  */
-async function pathInMember(path: string): Promise<string | undefined> {
+export async function pathInMember(path: string): Promise<string | undefined> {
   for (const file of [resolve(path), await canonicalPath(path)]) {
     if (basename(file) !== "db" || basename(dirname(file)) !== "snap") continue;
     const member = dirname(dirname(file));

@@ -9,9 +9,9 @@ import { currentRevision, historySource, type Source } from "./source.ts";
 export type Comparison =
   /** `key` proves that the cluster did not have the source's keys. */
   | { readonly kind: "differs"; readonly key: Uint8Array }
-  /** No key differs, and the cluster has at least one of the source's keys unchanged, with its value. */
+  /** The cluster's history has exactly the source's keys at that revision, so the source's origin does not matter. */
   | { readonly kind: "agrees" }
-  /** No value is left to compare. Create revisions prove nothing, since one script may have seeded two clusters. */
+  /** The revision is compacted, and no key differs. Equal keys prove nothing, since one script may seed two clusters. */
   | { readonly kind: "unknown" };
 
 /**
@@ -25,21 +25,19 @@ export async function compareWithPast(
   revision: number,
 ): Promise<Comparison> {
   const compareAt = async (ownRevision: number): Promise<Comparison> => {
-    let hasCommonKey = false;
     for await (const page of pairs(historySource(cluster, prefix, ownRevision)(), source())) {
       const found = page.find(({ before: own, after: theirs }) =>
         own === undefined ? ownRevision === revision : contradicts(own, theirs, revision)
       );
       if (found !== undefined) return { kind: "differs", key: found.key };
-      hasCommonKey ||= page.some(({ before: own }) => own !== undefined && own.mod_revision <= revision);
     }
-    return { kind: hasCommonKey ? "agrees" : "unknown" };
+    return { kind: ownRevision === revision ? "agrees" : "unknown" };
   };
   try {
     return await compareAt(revision);
   } catch (error) {
     if (!(error instanceof RollbackError) || error.kind !== "compacted") throw error;
-    // The current keys still show when they were created and last written.
+    // The current keys still show when they were created and last written, which can refute the source.
     return await compareAt(await currentRevision(cluster, prefix));
   }
 }

@@ -115,7 +115,6 @@ test("another cluster's export, plan or snapshot is refused unless forced", asyn
 test.each([
   // The snapshot is of revision 3, after `put /a 1` and `put /b 1`.
   ["its own past", ["put /a 1", "put /b 1", "put /a 2", "del /b"], undefined],
-  ["its own compacted past", ["put /a 1", "put /b 1", "put /a 2", "put /c 1", "compaction 5"], undefined],
   ["another value", ["put /a 0", "put /b 1", "put /a 2"], "/a"],
   ["a key that it never had", ["put /a 1", "put other 1", "put /a 2"], "/b"],
   ["another value, after a compaction", ["put /a 1", "put /b 0", "put /a 2", "compaction 4"], "/b"],
@@ -136,6 +135,7 @@ test.each([
 test.each([
   ["none of its keys", ["put other 1", "put /t/own 1", "compaction 3"], "1 deleted"],
   ["its keys at the same create revisions, but rewritten", ["put /t/a 0", "put /t/a 2", "compaction 3"], "1 to update"],
+  ["all its keys unchanged, but not its revision", ["put /t/a 1", "put /t/own 1", "compaction 3"], "1 deleted"],
 ])("a snapshot changes a cluster that has %s only with --force", async (_, lines, result) => {
   const snapshot = join(directory, "unconfirmed.db");
   const [source, twin] = [await startServer(), await startServer()];

@@ -1,6 +1,6 @@
 /** A rollback tells a backup of its cluster's ancestor from that of another cluster with the same ID. */
 import { expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
@@ -48,10 +48,19 @@ test("a restored cluster is rolled back from its source's backup, and a twin onl
       await until(() => listed(/timeline [^]*timeline /), "the restored cluster continues the backup");
       expect(await run(rollback)).toMatchObject({ code: 0, out: expect.stringContaining("1 updated") });
     });
+    const copy = join(directory, "copy");
+    cpSync(join(directory, "source", "member"), join(copy, "member"), { recursive: true });
+    const fromCopy = `rollback --prefix /a/ --from ${join(copy, "member/snap/db")} --yes`;
+    await withMember("source", "", async () => {
+      // The revision is compacted, so only the marks in the copied directory confirm it.
+      for (const line of ["put /a/key wrong", "compaction 4"]) await run(line);
+      expect(await run(fromCopy)).toMatchObject({ code: 0, out: expect.stringContaining("1 updated") });
+    });
     await withMember("twin", "", async () => {
       // Nothing but the marks can tell this cluster from the source.
       for (const line of ["put b 1", "put b 2", "put /a/key own", "compaction 4"]) await run(line);
       expect(await run(rollback)).toMatchObject({ code: 1, error: expect.stringMatching(/same ID[^]*--force/) });
+      expect(await run(fromCopy)).toMatchObject({ code: 1, error: expect.stringMatching(/same ID[^]*--force/) });
       expect((await run(`${rollback} --force`)).out).toContain("1 updated");
     });
   } finally {
