@@ -72,11 +72,11 @@ export function decideSuccession(head: Head, all: readonly TimelineSummary[], cl
   }
 
   const [source] = history.ancestors;
+  const isFromOwner = owner !== undefined && source !== undefined && isSameIncarnation(source, owner.history);
   const hasReadOwner = owner !== undefined && source?.backupEnd?.timeline === owner.name.folder;
   const takeover = { logId, replaced, kept: hasReadOwner ? kept : earlier };
   const hasStored = all.some(({ name }) => name.cluster === history.clusterId);
-  const isRecovered = source?.isRecovery && !hasStored &&
-    (hasReadOwner || (owner !== undefined && isSameIncarnation(source, owner.history)));
+  const isRecovered = source?.isRecovery && isFromOwner && !hasStored;
   if (isRecovered || isAdopting) return { kind: "granted", ...takeover };
 
   const end = backupEndOf(all);

@@ -3,7 +3,15 @@ import { completeLog, type End, hasForked, readRecordings } from "../../backup/m
 import { timeText } from "../../base/text/time_text.ts";
 import { CAN_RENAME_BUSY_DIRECTORY, canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import { IncarnationFile, type OfflineState } from "../../member/mod.ts";
-import { type ClusterMember, hasServed, idText, nameOf, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
+import {
+  type ClusterMember,
+  hasServed,
+  idText,
+  isSameIncarnation,
+  nameOf,
+  quorumOf,
+  votersOf,
+} from "../../cluster/membership/mod.ts";
 import { AUTOPILOT_RECORD_NAME } from "../../storage/data_directory.ts";
 import { truncationError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
@@ -179,11 +187,13 @@ async function recoverFrom(
   const hasAutopilot = earlier?.hasAutopilot ||
     await systemDisk.stat(join(dataDirectory, AUTOPILOT_RECORD_NAME)) !== undefined;
   const { ranges } = archivedCount > 0 ? archived! : stopped.log;
+  // Only the member's own cluster is replayed. Another owner has not been read, and must neither yield nor expire.
+  const isOwner = ends.timelines.some((one) => one.role === "owner" && isSameIncarnation(one.history, history));
   const parent = {
     history,
     ranges,
     isRecovery: true,
-    backupEnd: ends.owned,
+    backupEnd: isOwner ? ends.owned : undefined,
     commitWithoutArchive: hasArchive ? undefined : stopped.log.commit,
   };
   const { writeLoneMember } = await stateWriters();

@@ -174,6 +174,17 @@ test("a recovered member that has led is an only voter like any other", async ()
   expect((await recover(["--archive", `file://${join(directory, "store")}`])).error).toContain("holds no cluster");
 });
 
+test("a recovery does not record the end of a backup that another cluster owns", async () => {
+  await makeMember();
+  expect((await recover(["--yes"])).code).toBe(0);
+  // A held member is recovered even with an archive that lacks its cluster.
+  await (await IncarnationFile.open(systemDisk, data)).update(() => ({ supersededBy: "replaced" }));
+  expect((await recover(["--yes", "--archive", `file://${join(directory, "store")}`])).code).toBe(0);
+  const { ancestors } = (await IncarnationFile.open(systemDisk, data)).record.history;
+  expect(ancestors.slice(0, 2).map(({ isRecovery, backupEnd }) => [isRecovery, backupEnd]))
+    .toEqual([[true, undefined], [true, undefined]]);
+});
+
 /** Lets the recovery that has made `path` be one of the archive's cluster, which took its entries up to `index`. */
 function setSource(path: string, index: number, term = 2): void {
   const file = join(path, "member/history");
