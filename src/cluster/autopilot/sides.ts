@@ -7,6 +7,7 @@ import {
   hasServed,
   type Incarnation,
   isSameIncarnation,
+  mergeIncarnations,
   sharedIndex,
   type Standing,
 } from "../membership/mod.ts";
@@ -79,8 +80,7 @@ export function learnIncarnation(view: View): Incarnation {
   for (const other of own.cluster?.hasLeader ? ownSide : []) {
     const isListed = own.members.some(({ id }) => id === other.memberId);
     if (!isListed || !serves(other) || other.term !== own.term) continue;
-    const ancestors = history.ancestors.length > 0 ? history.ancestors : other.history.ancestors;
-    history = { ...history, marks: { ...history.marks, ...other.history.marks }, ancestors };
+    history = mergeIncarnations(history, other.history);
   }
   return history;
 }

@@ -70,6 +70,12 @@ export function isSameIncarnation(a: IncarnationId, b: IncarnationId): boolean {
   return a.clusterId === b.clusterId && Object.entries(a.marks).every(([id, mark]) => (b.marks[id] ?? mark) === mark);
 }
 
+/** Returns `own`, extended by all that another member of the same incarnation knows of it. */
+export function mergeIncarnations(own: Incarnation, other: Incarnation): Incarnation {
+  const ancestors = own.ancestors.length > 0 ? own.ancestors : other.ancestors;
+  return { clusterId: own.clusterId, marks: { ...own.marks, ...other.marks }, ancestors };
+}
+
 /**
  * Returns the point at which `descendant` was made from `ancestor`, or undefined if it was not. After two restores with
  * the same command line, each seems to descend from the other, because a snapshot is known only by its member IDs. In

@@ -73,6 +73,7 @@ export {
   isIncarnation,
   isSameIncarnation,
   type KnownIncarnation,
+  mergeIncarnations,
   type Parent,
 } from "./incarnation.ts";
 export * from "./member.ts";

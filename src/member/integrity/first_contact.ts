@@ -17,6 +17,7 @@ import {
   isFailoverLog,
   isIncarnation,
   isSameIncarnation,
+  mergeIncarnations,
   sharedIndex,
 } from "../../cluster/membership/mod.ts";
 import type { IntegrityParts, OriginReport } from "./parts.ts";
@@ -59,17 +60,19 @@ export class FirstContact {
 
   start(): void {
     for (const id of [...this.#doubted]) this.#parts.tasks.run(() => this.#verify(id));
-    if (!hasMarks(this.#parts.data.file.record.history)) this.#parts.tasks.run(() => this.#learnMarks());
+    if (!hasMarks(this.#parts.data.file.record.history)) this.#parts.tasks.run(() => this.#learnIncarnation());
   }
 
   /**
-   * A member that was added later has drawn no mark, so it takes the marks of a peer whose log provably shares entries
-   * with its own. Otherwise every observer that moves to or from this member would have to read its keys again. A peer
-   * without marks, as in a cluster that etcd founded, is asked only once.
+   * A member that was added later has drawn no mark, so it takes the incarnation of a peer whose log provably shares
+   * entries with its own. Without the marks, every observer that moves to or from this member would have to read its
+   * keys again. Without the ancestors, its archiver could not take over the backup that the cluster was restored from.
+   * A peer without marks, as in a cluster that etcd founded, is asked only once.
    */
-  async #learnMarks(): Promise<void> {
-    const { tasks, ask, peerIds, hasJoined, data, log } = this.#parts;
-    while (!hasJoined()) await tasks.sleep(SILENT_RETRY_MS);
+  async #learnIncarnation(): Promise<void> {
+    const { tasks, ask, peerIds, hasJoined, membership, memberId, data, log } = this.#parts;
+    // The member list is built from the log, so it names the current peers only once it names this member.
+    while (!hasJoined() || membership.get(memberId) === undefined) await tasks.sleep(SILENT_RETRY_MS);
     const candidates = new Set(peerIds());
     while (candidates.size > 0) {
       for (const id of candidates) {
@@ -78,8 +81,8 @@ export class FirstContact {
         if (report === "other_program" || (report && !hasMarks(report.history)) || !peerIds().includes(id)) {
           candidates.delete(id);
         } else if (report !== undefined && sharedIndex(data.standing().log.ranges, report.log.ranges) > 0) {
-          await data.file.update(({ history }) => ({ history: { ...history, marks: report.history.marks } }))
-            .catch((error) => log.warn("cannot record the cluster's marks", { "error": (error as Error).message }));
+          await data.file.update(({ history }) => ({ history: mergeIncarnations(history, report.history) }))
+            .catch((error) => log.warn("cannot record the cluster's history", { "error": (error as Error).message }));
           return;
         }
       }
