@@ -199,6 +199,8 @@ async function runScript(script: string, work: string, programs: string, options
       ...process.env,
       PATH: `${programs}:${process.env["PATH"]}`,
       ETCDCTL_ENDPOINTS: `localhost:${clientPort}`,
+      // A restore records its revision there, and one page's record must not refuse another page's restore.
+      XDG_STATE_HOME: `${programs}/state`,
       // A page's first command follows the start of its member at once, which takes long on a busy machine.
       ETCDCTL_COMMAND_TIMEOUT: "30s",
     },

@@ -2,12 +2,12 @@
  * The revision at which `snapshot restore` continues: the clock's, or the operator's `--continue-at`. Several members
  * cannot each read the clock, and a file may be ahead of it. The command then refuses, and prints itself with that flag.
  *
- * A value must serve only one restore, or two histories would have the same revisions and the same ID. An old one is
+ * Each restore must continue above all earlier ones, or two histories would have the same revisions. An old value is
  * recognized by the clock. A recent one is recorded as an empty file in the user's state directory, because the data
  * directory of the earlier restore has been moved or removed by then.
  */
 
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { clockRevision } from "../../base/history/raised_revisions.ts";
 import { shellWord } from "../../base/text/key_text.ts";
@@ -33,6 +33,8 @@ export class Continuation {
   readonly #plan: MemberPlan;
   /** The value of `--continue-at`, or undefined if the clock decides. */
   readonly #given: bigint | undefined;
+  /** The highest revision that is recorded for this member, or 0. `check` reads it. */
+  #recorded = 0n;
 
   constructor(invocation: Invocation, plan: MemberPlan) {
     const { flags } = invocation;
@@ -43,23 +45,24 @@ export class Continuation {
 
   /** Makes the checks that do not need the file, which may take long to read. Throws a CommandError. */
   async check(): Promise<void> {
+    this.#recorded = await this.#readHighest();
     const given = this.#given;
-    if (given === undefined) {
-      if (this.#plan.members.length === 1) return;
+    if (given === undefined && this.#plan.members.length > 1) {
       throw this.#refusal("all members must continue at one revision, above any that clients have seen", 0n);
     }
-    if (given < clockRevision(systemClock.wallMs() - AGE_MS_MAX)) {
+    if (given !== undefined && given < clockRevision(systemClock.wallMs() - AGE_MS_MAX)) {
       throw this.#refusal(`revision ${given} is over a day behind the clock, so clients may have seen it`, given);
     }
-    const path = this.#recordPath();
-    if (path !== undefined && await systemDisk.stat(path).catch(() => undefined) !== undefined) {
-      throw this.#refusal(`this member was already restored at revision ${given}, so clients may have seen it`, given);
+    const revision = this.#revision();
+    if (this.#recorded > 0n && revision <= this.#recorded) {
+      const earlier = `this member was already restored at revision ${this.#recorded} (see ${this.#directory()})`;
+      throw this.#refusal(`${earlier}, so clients may have seen revision ${revision}`, revision);
     }
   }
 
   /** Returns the revision at which a file that ends at `latest` continues. Throws a CommandError. */
   revisionAfter(latest: bigint): bigint {
-    const revision = this.#given ?? BigInt(clockRevision(systemClock.wallMs()));
+    const revision = this.#revision();
     if (revision > latest) return revision;
     const reason = this.#given === undefined
       ? `the file's revision, ${latest}, is ahead of the one that this machine's clock gives; check the clock`
@@ -73,10 +76,11 @@ export class Continuation {
     const log = await this.#invocation.console.log();
     const warn = (reason: string): void =>
       log.warn("cannot record the value of --continue-at; never use it for another restore", { reason });
-    const path = this.#recordPath();
-    if (path === undefined) return warn("neither XDG_STATE_HOME nor HOME is set");
+    const directory = this.#directory();
+    if (directory === undefined) return warn("neither XDG_STATE_HOME nor HOME is set");
+    const path = join(directory, `${this.#given}-${this.#member()}`);
     try {
-      await systemDisk.makeDirectory(dirname(path));
+      await systemDisk.makeDirectory(directory);
       await writeAtomically(systemDisk, path, `${path}.tmp`, EMPTY_BYTES);
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
@@ -84,22 +88,37 @@ export class Continuation {
     }
   }
 
-  /** The name has the member's peer URLs, since one machine may restore several members with one value. */
-  #recordPath(): string | undefined {
-    const { XDG_STATE_HOME, LOCALAPPDATA, HOME } = this.#invocation.console.environment;
-    const state = XDG_STATE_HOME || LOCALAPPDATA || (HOME && join(HOME, ".local", "state"));
-    const member = bootstrapMemberId(this.#plan.self.peerUrls, "", (data) => systemCrypto.sha1(data));
-    return state ? join(state, "keelson", "restores", `${this.#given}-${idText(member)}`) : undefined;
+  #revision(): bigint {
+    return this.#given ?? BigInt(clockRevision(systemClock.wallMs()));
   }
 
-  /** The advised revision is above `seen`. */
+  async #readHighest(): Promise<bigint> {
+    const directory = this.#directory();
+    const names = directory === undefined ? [] : await systemDisk.list(directory).catch(() => []);
+    const pattern = new RegExp(`^(\\d+)-${this.#member()}$`);
+    const revisions = names.map((name) => BigInt(pattern.exec(name)?.[1] ?? 0));
+    return revisions.reduce((highest, revision) => revision > highest ? revision : highest, 0n);
+  }
+
+  #directory(): string | undefined {
+    const { XDG_STATE_HOME, LOCALAPPDATA, HOME } = this.#invocation.console.environment;
+    const state = XDG_STATE_HOME || LOCALAPPDATA || (HOME && join(HOME, ".local", "state"));
+    return state ? join(state, "keelson", "restores") : undefined;
+  }
+
+  /** Records are kept by the member's peer URLs, since one machine may restore several members with one value. */
+  #member(): string {
+    return idText(bootstrapMemberId(this.#plan.self.peerUrls, "", (data) => systemCrypto.sha1(data)));
+  }
+
+  /** The advised revision is above `seen`, and above the recorded ones. */
   #refusal(reason: string, seen: bigint): CommandError {
     const { flags, arguments: [file], console } = this.#invocation;
     const words = REPEATED_FLAGS.filter((name) => flags.isSet(name)).map((name) => {
       if (flags.find(name)!.kind === "string") return `--${name}=${shellWord(flags.string(name))}`;
       return flags.boolean(name) ? `--${name}` : `--${name}=false`;
     });
-    const flag = `--continue-at=${revisionAbove(seen, systemClock.wallMs())}`;
+    const flag = `--continue-at=${revisionAbove(seen > this.#recorded ? seen : this.#recorded, systemClock.wallMs())}`;
     const advice = this.#plan.members.length === 1
       ? "If clients have seen no higher revision, run:"
       : `Restore every member with the same ${flag}, also any that is already restored. For this one:`;

@@ -133,6 +133,18 @@ test("a machine restores each member only once with one revision, whatever the t
   expect((await runTool(advised, { program: "keelson", environment })).code).toBe(0);
 });
 
+test("a restore continues above the highest revision that the machine has recorded", async () => {
+  const environment = { HOME: mkdtempSync(join(root, "home-")) };
+  for (const revision of [NOW + 900, NOW + 1000]) {
+    expect((await attempt([...TWO, `--continue-at=${revision}`], environment)).code).toBe(0);
+  }
+  const above = `--continue-at=${NOW + 1000 + 1e9}`;
+  const { error, advised } = await attempt([...TWO, `--continue-at=${NOW + 950}`], environment);
+  expect([error, advised.at(-1)]).toEqual([expect.stringContaining(`restored at revision ${NOW + 1000}`), above]);
+  // The first advice is usable too, and the clock of a single member's restore obeys the same rule.
+  for (const flags of [TWO, []]) expect((await attempt(flags, environment)).advised.at(-1)).toBe(above);
+});
+
 test.each<Record<string, string>>([{}, { HOME: saved }])(
   "with %j, a restore says that it has no record",
   async (environment) => {
