@@ -190,20 +190,54 @@ test("a timeline outside the chain that ends later makes a restore ask", async (
   await world.server.stop();
 });
 
-test("at an upgrade, a copy that has long run beside its original leaves it the first head", async () => {
+/** Returns an original and its copy, which have both written a backup without a head, as release 0.11.0 lets them. */
+async function sharedByBoth(): Promise<[BackupWorld, BackupWorld]> {
   const original = await stored(12);
   const copy = await copyOf(original);
   const shared = original.objects;
-  // Release 0.11.0 lets both write. Here each writes to a store of its own, and the two are merged afterwards.
+  // Each writes to a store of its own, and the two are merged afterwards.
   copy.objects = new FaultyObjects(copy.random);
   copy.startArchiver();
   await passTogether([original, copy], 140, 0);
   for (const [name, data] of copy.objects.contents) if (!shared.contents.has(name)) shared.contents.set(name, data);
   original.removeHeads();
   copy.objects = shared;
-  for (const world of [copy, original]) world.startArchiver();
-  await passTogether([copy, original], 2, 1);
+  return [original, copy];
+}
+
+test("at an upgrade, a copy that has long run beside its original leaves it the first head", async () => {
+  const [original, copy] = await sharedByBoth();
+  original.startArchiver();
+  copy.startArchiver();
+  for (let second = 0; second < 2 * SILENCE_SECONDS; second++) {
+    await copy.pass(1);
+    expect(copy.names("head/")).toEqual([]);
+    await original.pass(1, 1);
+    // An original that is not upgraded yet writes no head.
+    original.removeHeads();
+  }
+  expect(copy.archiver.statistics.obstacle?.text).toContain(
+    `belongs to cluster ${original.server.member.clusterId.toString(16)}`,
+  );
+  original.startArchiver();
+  await passTogether([original, copy], 2 * SILENCE_SECONDS, 0);
   expect([obstacleOf(copy), obstacleOf(original)]).toEqual(["BACKUP_NOT_OWNED", undefined]);
+  for (const { server } of [original, copy]) await server.stop();
+});
+
+test("at an upgrade, a cluster continues its timeline if its source ran on, but has been retired", async () => {
+  const [original, copy] = await sharedByBoth();
+  const folders = await foldersOf(copy);
+  copy.startArchiver();
+  const objectCount = copy.names("").length;
+  await copy.pass(8, 1);
+  expect([obstacleOf(copy), copy.names("head/")]).toEqual([undefined, []]);
+  expect(copy.names("").length).toBeGreaterThan(objectCount);
+  await copy.pass(SILENCE_SECONDS, 1);
+  expect(copy.names("head/")).toHaveLength(1);
+  await copy.archive(true);
+  expect([obstacleOf(copy), await foldersOf(copy)]).toEqual([undefined, folders]);
+  await copy.expectNewest();
   for (const { server } of [original, copy]) await server.stop();
 });
 

@@ -3,14 +3,14 @@
  *
  *   the archive, and this member's cluster                             result
  *   has no timeline                                                    takes it
- *   has no head, but a timeline of this Raft log                       takes it, unless it is a copy of another there
+ *   has no head, but a timeline of this Raft log                       takes it, once a source that ran on is silent
  *   has a head that names this Raft log                                keeps it
  *   was recovered from the owner, and has stored nothing yet           takes it
  *   an operator has run `backup adopt`                                 takes it
  *   was restored from it, and the owner has stored nothing since       takes it, after the owner's longest silence
  *
- * In any other case the archiver writes nothing. So a copy never displaces an original that has run beside it, not even
- * while that original is down later.
+ * In any other case the archiver writes nothing. So once there is a head, a copy never displaces an original that has
+ * run beside it, not even while that original is down later.
  */
 
 import {
@@ -22,7 +22,6 @@ import {
 } from "../../cluster/membership/mod.ts";
 import type { Head, Owner } from "../heads.ts";
 import { chainOf, lineOf, logIdOf } from "../ownership.ts";
-import { LIVE_MS } from "../recording.ts";
 import { backupEndOf, type TimelineSummary } from "../summary.ts";
 
 /** An archiver that wants to write, and what it knows of its member. */
@@ -40,8 +39,9 @@ export interface Claimant {
 export type Succession =
   | { readonly kind: "refused" }
   | Pick<Owner, "replaced" | "kept"> & {
-    /** "after_silence" holds only if it still does once the owner must have stored something, if it ran. */
+    /** "after_silence" holds only once the `awaited` timelines must have grown if their clusters ran, and have not. */
     readonly kind: "granted" | "after_silence";
+    readonly awaited?: readonly TimelineSummary[];
     /** The ID of the Raft log that the claimant continues; undefined if it has a new one. */
     readonly logId: string | undefined;
   };
@@ -58,10 +58,11 @@ export function decideSuccession(head: Head, all: readonly TimelineSummary[], cl
   if (head.owner === undefined && line.length > 0) {
     const sources = all.filter((one) => descentOf(line[0], one) !== undefined);
     const beganMs = line[0].origin?.ms ?? Infinity;
-    if (sources.every(({ endMs }) => endMs <= beganMs + LIVE_MS)) {
-      const ended = foldersOf(sources.filter(({ endMs }) => endMs <= beganMs));
-      return { kind: "granted", logId, replaced: [...ended, ...foldersOf(line)], kept: ended };
-    }
+    const ended = foldersOf(sources.filter(({ endMs }) => endMs <= beganMs));
+    // A source that stored something after this line began may have been retired since, or may still be running.
+    const awaited = sources.filter(({ name }) => !ended.includes(name.folder));
+    const kind = awaited.length === 0 || isAdopting ? "granted" : "after_silence";
+    return { kind, awaited, logId, replaced: [...ended, ...foldersOf(line)], kept: ended };
   }
 
   const replaced = [...new Set([...earlier, ...foldersOf(line)])];
@@ -81,7 +82,7 @@ export function decideSuccession(head: Head, all: readonly TimelineSummary[], cl
 
   const end = backupEndOf(all);
   const isUnchanged = hasReadOwner && end?.index === source.backupEnd!.index && end.ms === source.backupEnd!.ms;
-  return isUnchanged ? { kind: "after_silence", ...takeover } : { kind: "refused" };
+  return isUnchanged ? { kind: "after_silence", awaited: [owner], ...takeover } : { kind: "refused" };
 }
 
 /** Returns the timelines of the claimant's own Raft log. If the WAL proves nothing, the failover logs are compared. */

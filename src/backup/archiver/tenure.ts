@@ -28,6 +28,20 @@ export type Grant = Exclude<Succession, { kind: "refused" }> & {
   readonly history: Incarnation;
 };
 
+/** The ends of the timelines that an archiver waits for, and since when, on the monotonic clock, it has seen them. */
+interface Silence {
+  readonly ends: string;
+  readonly sinceMs: number;
+  /** Whether the archiver has seen other ends before, which shows that their cluster was running. */
+  readonly hasGrown: boolean;
+}
+
+/** Why an archiver may not write a head now, and when it should ask again. */
+interface Denial {
+  readonly obstacle: Condition;
+  readonly retryMs: number;
+}
+
 export class Tenure {
   /** Says why the archiver writes nothing. */
   obstacle: Condition | undefined;
@@ -41,12 +55,14 @@ export class Tenure {
   readonly #archive: Archive;
   readonly #checkMs: number;
   readonly #silenceMs: number;
-  /** The last head that named this archiver's timeline. */
+  /** The last head that named this archiver's timeline, or the one without an owner while `#unclaimed` is set. */
   #head: Head | undefined;
+  /** The timeline that this archiver continues in an archive without an owner, until it may write the first head. */
+  #unclaimed: { readonly timeline: Timeline; readonly poll: Poll } | undefined;
   /** Whether this archiver has had a complete timeline, whose disappearance it would have to report. */
   #hasStored = false;
+  #silence: Silence | undefined;
   /** These times are on the monotonic clock. */
-  #silentSinceMs: number | undefined;
   #retryMs = -Infinity;
   #loggedMs = -Infinity;
 
@@ -83,7 +99,7 @@ export class Tenure {
 
   /** Forgets how long the owner has been silent. An outage of the object store, for one, silences the owner too. */
   interrupt(): void {
-    this.#silentSinceMs = undefined;
+    this.#silence = undefined;
     this.#retryMs = -Infinity;
     this.isEmpty = false;
   }
@@ -102,15 +118,38 @@ export class Tenure {
       this.#hold(head);
       return true;
     }
-    const grant = await this.ask({ compared: folder, match: "same" }, () => Promise.resolve(poll), head);
-    if (grant !== undefined) await this.take(grant, timeline);
-    return grant !== undefined;
+    return await this.#claim(timeline, poll, head);
   }
 
   /** Returns undefined, and sets `obstacle`, if the archiver may not write. `observe` is called after the archive is read. */
-  async ask(comparison: Comparison, observe: () => Promise<Poll>, head?: Head): Promise<Grant | undefined> {
+  async ask(comparison: Comparison, observe: () => Promise<Poll>): Promise<Grant | undefined> {
+    const verdict = await this.#decide(comparison, observe, await this.#archive.heads.read());
+    if ("obstacle" in verdict) return this.#obstruct(verdict);
+    this.obstacle = undefined;
+    return verdict;
+  }
+
+  /** Writes a head for `timeline` if that is allowed, and returns whether the archiver may continue it. */
+  async #claim(timeline: Timeline, poll: Poll, head: Head): Promise<boolean> {
+    const comparison: Comparison = { compared: timeline.name.folder, match: "same" };
+    const verdict = await this.#decide(comparison, () => Promise.resolve(poll), head);
+    if (!("obstacle" in verdict)) {
+      await this.take(verdict, timeline);
+      return true;
+    }
+    if (head.owner !== undefined || verdict.obstacle.code !== "BACKUP_TAKEOVER_PENDING") {
+      this.#obstruct(verdict);
+      return false;
+    }
+    // Nobody owns the archive, so only the head has to wait. A backup that worked before an upgrade goes on.
+    this.#head = head;
+    this.#unclaimed = { timeline, poll };
+    this.obstacle = undefined;
+    return true;
+  }
+
+  async #decide(comparison: Comparison, observe: () => Promise<Poll>, previous: Head): Promise<Grant | Denial> {
     const { clock, rangesOf, recordedIncarnation } = this.#parts;
-    const previous = head ?? await this.#archive.heads.read();
     const askedMs = clock.monotonicMs();
     const all = await summarizeTimelines(this.#archive, previous);
     this.isEmpty = all.length === 0;
@@ -125,18 +164,21 @@ export class Tenure {
     const succession = decideSuccession(previous, all, claimant);
     if (succession.kind === "refused") {
       const ownerId = previous.owner?.history.clusterId ?? all.find(({ role }) => role === "owner")?.name.cluster;
-      const owner = ownerId === cluster
-        ? "another history of this cluster"
-        : `cluster ${ownerId ?? all[0].name.cluster}`;
-      return this.#obstruct(condition("BACKUP_NOT_OWNED", { owner }), askedMs + this.#checkMs);
+      return { obstacle: notOwned(ownerId, cluster), retryMs: askedMs + this.#checkMs };
     }
     if (succession.kind === "after_silence") {
+      const { awaited = [] } = succession;
+      const ends = awaited.map(({ endIndex, endMs }) => `${endIndex}@${endMs}`).join();
+      if (this.#silence?.ends !== ends) {
+        this.#silence = { ends, sinceMs: askedMs, hasGrown: this.#silence !== undefined };
+      }
       const silenceMs = previous.owner?.silenceMs ?? this.#silenceMs;
-      const dueMs = (this.#silentSinceMs ??= askedMs) + silenceMs;
-      const waiting = condition("BACKUP_TAKEOVER_PENDING", { silenceMs });
-      if (askedMs < dueMs) return this.#obstruct(waiting, Math.min(dueMs, askedMs + this.#checkMs));
+      const dueMs = this.#silence.sinceMs + silenceMs;
+      const waiting = this.#silence.hasGrown
+        ? notOwned(awaited.at(-1)?.name.cluster, cluster)
+        : condition("BACKUP_TAKEOVER_PENDING", { silenceMs });
+      if (askedMs < dueMs) return { obstacle: waiting, retryMs: Math.min(dueMs, askedMs + this.#checkMs) };
     }
-    this.obstacle = undefined;
     return { ...succession, previous, history };
   }
 
@@ -160,12 +202,14 @@ export class Tenure {
     if (await this.#archive.heads.isOutdated(this.#head!)) throw new Discontinuity("shared", "the head has changed");
   }
 
-  /** Like `requireHead`, but also notices a head that is lost or damaged. */
+  /** Like `requireHead`, but also notices a head that is lost or damaged, and writes a first head that is due. */
   async checkHead(): Promise<void> {
     this.#hasStored = true;
-    const { number, owner } = await this.#archive.heads.read();
-    if (number !== this.#head!.number || owner?.timeline !== this.#head!.owner!.timeline) {
-      throw new Discontinuity("shared", "the head has changed");
+    const head = await this.#archive.heads.read();
+    const isSame = head.number === this.#head!.number && head.owner?.timeline === this.#head!.owner?.timeline;
+    if (!isSame) throw new Discontinuity("shared", "the head has changed");
+    if (this.#unclaimed !== undefined && !await this.#claim(this.#unclaimed.timeline, this.#unclaimed.poll, head)) {
+      throw new Discontinuity("shared", "the cluster that this one was restored from still writes to the backup");
     }
   }
 
@@ -175,6 +219,7 @@ export class Tenure {
 
   #hold(head: Head): void {
     this.#head = head;
+    this.#unclaimed = undefined;
     this.reset();
   }
 
@@ -184,7 +229,7 @@ export class Tenure {
     this.#parts.log.error(`the archiver ${this.loss.text}`, { remedy: this.loss.remedy });
   }
 
-  #obstruct(obstacle: Condition, retryMs: number): undefined {
+  #obstruct({ obstacle, retryMs }: Denial): undefined {
     const { clock, log } = this.#parts;
     if (obstacle.code !== this.obstacle?.code || clock.monotonicMs() - this.#loggedMs >= BACKUP_LAG_WARNING_MS) {
       this.#loggedMs = clock.monotonicMs();
@@ -195,4 +240,11 @@ export class Tenure {
     this.obstacle = obstacle;
     this.#retryMs = retryMs;
   }
+}
+
+/** `ownerId` is undefined if the archive has several histories, and does not record which of them owns it. */
+function notOwned(ownerId: string | undefined, cluster: string): Condition {
+  if (ownerId === undefined) return condition("BACKUP_NOT_OWNED", { owner: "one of several other histories" });
+  const owner = ownerId === cluster ? "another history of this cluster" : `cluster ${ownerId}`;
+  return condition("BACKUP_NOT_OWNED", { owner });
 }
