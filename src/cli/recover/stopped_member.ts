@@ -15,7 +15,7 @@ import type { FileProgress } from "../file_progress.ts";
 
 export interface StoppedMember extends StoppedLog, WalMetadata {
   readonly directory: DataDirectory;
-  /** The last entry of the member's WAL. */
+  /** The last entry of the member's WAL, or of its database if the WAL was cut short before that. */
   readonly last: { readonly index: number; readonly term: number };
   /** A recent revision with its time. Undefined if the member ran etcd, which records no times. */
   readonly timed: RevisionTime | undefined;
@@ -66,13 +66,16 @@ export async function readStopped(
     lastTerm = entry.term;
     if (entry.index > state.index) entries.push({ ...entry, data: entry.data.slice() });
   };
-  const { metadata, hardState, tail, lastIndex, truncation } = await syncWal(
+  const { metadata, hardState, tail, lastIndex, truncation: found } = await syncWal(
     systemDisk,
     { directory: walPath, from: snapshot, clock: systemClock, log },
     { metadata: () => {}, entry: keep },
   );
   tail.forEach(keep);
-  const last = { index: lastIndex, term: lastTerm };
+  // No crash leaves a database ahead of its WAL. So that proves a cut, and the database has all that is left.
+  const isCutBeforeState = found !== undefined && lastIndex < state.index;
+  const truncation = isCutBeforeState ? { ...found, isCertain: true } : found;
+  const last = isCutBeforeState ? { index: state.index, term: state.term } : { index: lastIndex, term: lastTerm };
   const timed = await newestRevisionTime(systemDisk, join(directory.path, "member", "times"));
   const commit = Math.max(hardState.commit, state.index);
   const stored = (await FailoverFile.open(systemDisk, directory.path)).storedRanges(metadata);

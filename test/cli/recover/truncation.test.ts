@@ -1,6 +1,6 @@
 /** `recover` on a directory whose WAL was cut short. */
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -19,12 +19,20 @@ afterAll(() => rmSync(root, { recursive: true }));
 
 const keelson = (...args: string[]) => runTool(args, { program: "keelson" });
 
+async function peerUrls(count: number): Promise<string[]> {
+  return (await freePorts(count)).map((port) => `http://127.0.0.1:${port}`);
+}
+
 /** Makes member "m0" of a cluster, whose WAL ends with the `size` bytes that are left of a large entry. */
-async function makeMember(memberCount: number, size: number): Promise<{ data: string; segment: string }> {
+async function makeMember(
+  memberCount: number,
+  size: number,
+  known?: string[],
+): Promise<{ data: string; segment: string }> {
   const data = mkdtempSync(join(root, "data-"));
-  const urls = (await freePorts(memberCount)).map((port) => `http://127.0.0.1:${port}`);
+  const urls = (known ?? await peerUrls(memberCount)).slice(0, memberCount);
   const cluster = `--initial-cluster=${urls.map((url, i) => `m${i}=${url}`)}`;
-  const identity = ["--name=m0", `--initial-advertise-peer-urls=${urls[0]}`, cluster];
+  const identity = ["--name=m0", `--initial-advertise-peer-urls=${urls[0]}`, cluster, "--initial-cluster-token=t"];
   await keelson("snapshot", "restore", saved, "--data-dir", data, "--bump-revision=0", ...identity);
   const directory = join(data, "member/wal");
   const options = { directory, clock: systemClock, log: silentLogger, from: { index: memberCount, term: 1 } };
@@ -51,6 +59,18 @@ test.each([1, 3])("one of %d members is recovered only with --to-last-readable",
 
   expect((await keelson("recover", "--data-dir", data, "--to-last-readable", "--yes")).code).toBe(0);
   expect(statSync(segment).size).toBe(64_000_000);
+});
+
+test.each([4001, 4096])("a WAL that is cut at byte %d, before its database, is recovered from that", async (size) => {
+  const urls = await peerUrls(3);
+  const { data } = await makeMember(1, size, urls);
+  // The database of a restored cluster of three is at entry 3, and the WAL now ends with entry 1.
+  const ahead = await makeMember(3, size, urls);
+  copyFileSync(join(ahead.data, "member/snap/db"), join(data, "member/snap/db"));
+  const refused = await keelson("recover", "--data-dir", data, "--yes");
+  expect([refused.code, refused.error]).toEqual([1, expect.stringMatching(/cut short.*--to-last-readable/)]);
+  const { code, out } = await keelson("recover", "--data-dir", data, "--to-last-readable", "--yes");
+  expect([code, out]).toEqual([0, expect.stringMatching(/last entry 3 .*May be lost: .*single-member cluster/s)]);
 });
 
 test("an end that a crash may have left needs no consent, but is reported", async () => {
