@@ -10,6 +10,8 @@
  *   crash.
  */
 
+import { ExpectedError } from "../base/expected_error.ts";
+
 /**
  * A failed disk operation. `code` is the system's ("ENOSPC", "EIO", "ENOENT", "EACCES", "EEXIST", "EWOULDBLOCK", ...).
  */
@@ -30,7 +32,7 @@ export function isDiskFull(error: unknown): error is DiskError {
 }
 
 /** Ends a write whose result is not wanted any more, as at a stop. Nothing has failed. */
-export class WriteGivenUp extends Error {}
+export class WriteGivenUp extends ExpectedError {}
 
 /** The code of a DiskError for a stored value that cannot be read. File systems use it for a wrong checksum. */
 export const DAMAGED_VALUE = "EBADMSG";
