@@ -1,4 +1,4 @@
-/** The kinds of error that an exemption can excuse. Any other error of a call is a violation, whatever has happened. */
+/** The kinds of error that an exemption can excuse. Where a check needs a call to succeed, any other is a violation. */
 
 import type { ErrorReason, EtcdError } from "../../../src/client/mod.ts";
 import type { Site } from "./site.ts";

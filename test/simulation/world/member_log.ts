@@ -1,11 +1,16 @@
 /** What members log: lines of the story, and counted by message, since that tells which paths were taken. */
 
 import type { LogFields, Logger, LogLevel } from "../../../src/io/log.ts";
+import { FAULT_TEXT } from "../../harness/fault_texts.ts";
 import type { World } from "./world.ts";
 
-export function memberLog(name: string, { story, coverage, busyLoops }: World): Logger {
+export function memberLog(name: string, world: World): Logger {
+  const { story, coverage, busyLoops } = world;
   const line = (level: LogLevel) => (message: string, fields?: LogFields) => {
     busyLoops.count(message);
+    // Background work logs an error and continues, even if that error is a failed assertion.
+    const error = `${fields?.error ?? ""}`;
+    if (FAULT_TEXT.test(error)) world.violation(`${name} logs a fault of its own: ${message}: ${error}`);
     coverage.count(`log: ${pathOf(message)}${variantOf(fields)}`);
     story.tell(() => `${name}: ${level} ${message} ${fields === undefined ? "" : fieldsText(fields)}`);
   };
