@@ -12,8 +12,8 @@ jobs:
     uses: ./.github/workflows/debian.yml
     with:
       name: build
-      command: npm ci && .ci/status && .ci/release packages
-      minutes: 150
+      command: npm ci && .ci/status && .ci/release gate packages
+      minutes: 180
       builds-release: true
 
   platforms:
