@@ -45,6 +45,6 @@ export const BREAKS: readonly Break[] = [
   { title: "A misplaced protection stops an existing member too." },
   { title: "An empty root password variable founds no cluster." },
   { title: "The cluster records what the users file has granted." },
-  { title: "The users file holds back a doubtful new prefix." },
+  { title: "A users file with a doubtful new prefix is refused." },
   { title: "An OIDC person who leaves the users file keeps the access of their groups." },
 ];

@@ -294,12 +294,17 @@ export const MEMBER_ROWS = {
   USERS_FILE_DOUBTFUL: [
     "warning",
     "has a doubtful prefix in its --auth-users-file[: {doubts}][, and {moreCount} more in its log]",
-    'correct the prefix, which its log names; a new one is not granted. If it is meant, write it with key and range-end; for all keys, set both to "\\0"',
+    'correct the prefix, which its log names. If it is meant, write it with key and range-end; for all keys, set both to "\\0"',
+  ],
+  USERS_FILE_REFUSED: [
+    "problem",
+    "refuses its --auth-users-file for a doubtful new prefix, so the file's changes and revocations are not in effect[: {doubts}][, and {moreCount} more in its log]",
+    "correct the prefix, which its log names. If it is meant, write it with key and range-end",
   ],
   USERS_FILE_DIFFERS: [
     "warning",
     "does not apply its --auth-users-file, because the cluster follows another version",
-    "give every member the current file, or the same new edit of it. Start or remove any member that is down",
+    "give every member the current file, or the same new edit of it. To return to an earlier version, let a member apply the current file first. Start or remove any member that is down",
   ],
   GRANTS_UNDECLARED: [
     "warning",

@@ -18,7 +18,8 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
   description: "Shows each member's role, lag and data size, and any problem with its remedy.\n" +
     "If the cluster has an autopilot, also shows its last actions and refusals.\n" +
     "The exit code is 1 if the cluster has no leader, cannot take a put, or has data in conflict,\n" +
-    "or if its backup belongs to another cluster or has vanished.",
+    "if its backup belongs to another cluster or has vanished,\n" +
+    "or if a member refuses its users file for a doubtful prefix.",
   flags: [{ name: "watch", kind: "bool", usage: "refresh every second until Ctrl-C" }],
   run: async (invocation) => (await import("./status.ts")).showStatus(invocation),
 }, {

@@ -44,8 +44,9 @@ export async function showStatus(invocation: Invocation): Promise<number> {
     );
   }
   console.out(isForPrograms ? reportJson(seen) : screenOf(seen, style));
-  const { isServing, hasConflict, failsPuts, failsRestore } = summaryOf(seen);
-  return isServing && !hasConflict && !failsPuts && !failsRestore ? ExitCode.SUCCESS : ExitCode.ERROR;
+  const { isServing, hasConflict, failsPuts, failsRestore, failsRevocation } = summaryOf(seen);
+  const hasFailure = hasConflict || failsPuts || failsRestore || failsRevocation;
+  return isServing && !hasFailure ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 
 export async function statusOf(settings: ClientSettings): Promise<Survey> {

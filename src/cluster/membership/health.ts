@@ -108,6 +108,8 @@ export interface Summary {
   readonly failsPuts: boolean;
   /** Whether the backup lacks this cluster's data, and needs an operator: it is another cluster's, or has vanished. */
   readonly failsRestore: boolean;
+  /** Whether a member refuses its users file, so that access that has left the file may still work. */
+  readonly failsRevocation: boolean;
 }
 
 type Verdict = readonly [state: Summary["state"], detail: string];
@@ -154,8 +156,10 @@ export function summaryOf(cluster: ClusterHealth): Summary {
   }
   const failsPuts = isStuck || all.some(({ effect }) => effect === "refusal") || stalledQuorumOf(members).length > 0;
   const failsRestore = find(all, "BACKUP_NOT_OWNED", "BACKUP_VANISHED") !== undefined;
+  const failsRevocation = find(all, "USERS_FILE_REFUSED") !== undefined;
   const hasConflict = conflict !== undefined;
-  return { state, text: `${STATES[state]}: ${detail}`, isServing, hasConflict, failsPuts, failsRestore };
+  const text = `${STATES[state]}: ${detail}`;
+  return { state, text, isServing, hasConflict, failsPuts, failsRestore, failsRevocation };
 }
 
 /**

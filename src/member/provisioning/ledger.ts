@@ -29,16 +29,14 @@ export interface Ledger {
   readonly applied: Items;
   /** The items that a member has begun to apply or to revoke. The cluster may or may not have them. */
   readonly unsettled: Items;
-  /** The doubtful permissions that are held back. They stay so even if the grants that raised the doubt are revoked. */
-  readonly held: Items;
   /** The users of OIDC persons that the file has created, and still declares. */
   readonly created: Items;
 }
 
-export const LEDGER_PARTS: readonly (keyof Ledger)[] = ["applied", "unsettled", "held", "created"];
+export const LEDGER_PARTS: readonly (keyof Ledger)[] = ["applied", "unsettled", "created"];
 
 export function ledgerOf(items: (part: keyof Ledger) => Items): Ledger {
-  return { applied: items("applied"), unsettled: items("unsettled"), held: items("held"), created: items("created") };
+  return { applied: items("applied"), unsettled: items("unsettled"), created: items("created") };
 }
 
 export const EMPTY_LEDGER: Ledger = ledgerOf(() => new Map());
@@ -105,9 +103,9 @@ export function ledgerBefore(ledger: Ledger, declared: Declarations): Ledger {
 }
 
 /** Returns the ledger to save after a whole pass, which could not apply or revoke the `failed` items. */
-export function ledgerAfter({ held, created }: Ledger, declared: Declarations, failed: readonly Item[]): Ledger {
+export function ledgerAfter({ created }: Ledger, declared: Declarations, failed: readonly Item[]): Ledger {
   const items = itemsOf(declared);
   const unsettled = byId(failed);
   const applied = new Map([...items].filter(([id]) => !unsettled.has(id)));
-  return { applied, unsettled, held, created: new Map([...created].filter(([id]) => items.has(id))) };
+  return { applied, unsettled, created: new Map([...created].filter(([id]) => items.has(id))) };
 }

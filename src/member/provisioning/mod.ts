@@ -12,6 +12,7 @@
  * 4. No role is deleted, and no user but that of an OIDC person. The last administrator who can log in keeps the role
  *    root and its password.
  * 5. The cluster follows one version of the declarations. A member whose copy is not followed changes nothing.
+ * 6. A version with a doubtful new prefix is refused whole.
  *
  * Read: declarations, grants, ledger, revocations, missing_items, prefix_doubts, auth_changes, reconciler, record_role,
  * users_record, standing, provisioner.

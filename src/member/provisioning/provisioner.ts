@@ -20,10 +20,10 @@ import {
   ledgerOf,
 } from "./ledger.ts";
 import { missingItems } from "./missing_items.ts";
-import { holdBack, prefixDoubts } from "./prefix_doubts.ts";
+import { prefixDoubts } from "./prefix_doubts.ts";
 import { type ProvisioningReport, Reconciler } from "./reconciler.ts";
 import { RecordRole } from "./record_role.ts";
-import { dormantPasswords, droppedGrants, type Identification, isInForce, planRevocations } from "./revocations.ts";
+import { dormantPasswords, droppedGrants, type Identification, planRevocations } from "./revocations.ts";
 import { type Copy, type Standing, standingOf } from "./standing.ts";
 import { USERS_RECORD_ROLE, UsersRecord } from "./users_record.ts";
 
@@ -75,16 +75,16 @@ export interface Plan {
   readonly standing: Standing;
   /** The digest of the version that was current when `standing` was decided. */
   readonly basis: string | undefined;
-  readonly held: Items;
-  /** The declarations, adjusted for the permissions that are held back. */
-  readonly target: Declarations;
   /** What the pass would revoke. */
   readonly dropped: readonly Item[];
 }
 
 /** How the users and roles differ from what the declarations seem to mean. */
 export interface Review {
+  /** The doubtful prefixes that are already granted. */
   readonly doubts: readonly string[];
+  /** The doubtful prefixes that would be new, for which the declarations are refused. */
+  readonly refusals: readonly string[];
   /** The undeclared grants that stay. Those in the ledger are about to be revoked. */
   readonly undeclared: readonly UndeclaredGrant[];
   readonly missing: readonly string[];
@@ -148,17 +148,23 @@ export class Provisioner {
     return known !== undefined && known.path !== this.#parts.path;
   }
 
-  /** Whether any access that the declarations have dropped still works. */
-  hasUnrevoked(declared: Declarations): boolean {
-    const [, target] = holdBack(this.#auth, this.#ledger, declared);
-    return droppedGrants(this.#ledger, target).some((item) => isInForce(this.#auth, item));
+  /** Throws if the declarations would grant a doubtful prefix. To apply only the rest could lock users out. */
+  checkPrefixes(declared: Declarations): void {
+    const doubt = prefixDoubts(this.#auth, this.#ledger, declared).find(({ isNew }) => isNew);
+    if (doubt === undefined) return;
+    throw new Error(
+      `nothing of the users file is applied, because ${doubt.text}. ` +
+        "Correct the prefix, or write it with key and range-end if it is meant",
+    );
   }
 
   review(declared: Declarations): Review {
     const ledger = this.#ledger;
     const isRecorded = (item: Item): boolean => ledger.applied.has(itemId(item)) || ledger.unsettled.has(itemId(item));
+    const doubts = prefixDoubts(this.#auth, ledger, declared);
     return {
-      doubts: prefixDoubts(this.#auth, ledger, declared).map(({ text }) => text),
+      doubts: doubts.filter(({ isNew }) => !isNew).map(({ text }) => text),
+      refusals: doubts.filter(({ isNew }) => isNew).map(({ text }) => text),
       undeclared: undeclaredGrants(this.#auth, declared).filter(({ grant }) => !isRecorded(grant)),
       missing: missingItems(this.#auth, ledger, declared),
     };
@@ -198,13 +204,11 @@ export class Provisioner {
     if (this.#record.current === undefined && this.#parts.local?.earlier === undefined && !this.isClusterNew) {
       await this.#inherit();
     }
+    this.checkPrefixes(declared);
     const { versions } = this.#record;
     const digest = this.#digestOf(itemsOf(declared));
     const standing = await standingOf(digest, this.#lastCopy, versions, () => this.#askForDigests());
-    const ledger = this.#ledger;
-    const [held, target] = holdBack(this.#auth, ledger, declared);
-    const dropped = droppedGrants(ledger, target);
-    return { declared, standing, basis: versions.at(-1)?.digest, held, target, dropped };
+    return { declared, standing, basis: versions.at(-1)?.digest, dropped: droppedGrants(this.#ledger, declared) };
   }
 
   /**
@@ -232,7 +236,7 @@ export class Provisioner {
           outdated?.throwIfAborted();
           if (this.#record.current?.digest !== digest) throw SUPERSEDED;
         };
-        await this.#run(plan, report);
+        await this.#run(declared, report);
       } else {
         await this.#saveCopy(digest, standing);
         if (local?.earlier === undefined) await local?.save(ledgerAfter(EMPTY_LEDGER, declared, []));
@@ -253,22 +257,21 @@ export class Provisioner {
     if (this.#record.current !== undefined) await copies.save({ ...NO_COPY, ...copies.last, path: "" });
   }
 
-  async #run({ declared: all, held, target: declared }: Plan, report: ProvisioningReport): Promise<void> {
+  async #run(declared: Declarations, report: ProvisioningReport): Promise<void> {
     const { identification, local } = this.#parts;
     const earlier = this.#record.ledger;
-    if (held.size > 0) report.problems.push("a doubtful prefix is not granted, and its role loses no permission");
     const people = declared.users.flatMap(({ name: user }): Item | [] =>
       identification.isPerson(user) && this.#auth.user(user) === undefined ? { kind: "user", user } : []
     );
     const ledger = ledgerBefore(
-      { ...earlier, held, created: byId([...earlier.created.values(), ...people]) },
+      { ...earlier, created: byId([...earlier.created.values(), ...people]) },
       declared,
     );
     await this.#record.save(ledger);
     const failed: Item[] = dormantPasswords(this.#auth, ledger, declared);
     const revocations = planRevocations(this.#auth, ledger, declared);
     const isDue = (item: Item): boolean => !ledger.applied.has(itemId(item));
-    const resetsPasswords = this.#checked !== all;
+    const resetsPasswords = this.#checked !== declared;
     await this.#reconciler.run(declared, { ...report, revocations, failed, resetsPasswords, isDue });
     const settled = ledgerAfter(ledger, declared, failed);
     await this.#record.save(settled);

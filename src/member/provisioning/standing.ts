@@ -1,7 +1,7 @@
 /**
  * Decides whether the cluster is to follow a member's copy of the users file. Nothing in a file says which version is
  * newer, and an edit may restore an earlier one. So a copy applies only if it is an edit of the current version, or if
- * no member has another.
+ * the record does not list it and no member has another.
  */
 
 import type { Version } from "./users_record.ts";
@@ -33,12 +33,10 @@ export async function standingOf(
   const current = versions.at(-1);
   if (current === undefined || current.digest === digest || current.digest === last?.digest) return "followed";
   if (last?.isFollowed && last.base === current.id) return "followed";
-  const isSuperseded = last?.digest === digest && last.base !== current.id;
-  if (isSuperseded) return "differing";
+  if (versions.some((version) => version.digest === digest)) return "differing";
   const others = await askPeers();
   if (others.some((other) => other !== undefined && other !== digest)) return "differing";
-  // A member that is down must not keep an edit from revoking, unless the cluster has had that version before.
+  // A member that is down must not keep an edit from revoking.
   const isEdit = Boolean(last?.digest) && last?.digest !== digest;
-  const isNew = versions.every((version) => version.digest !== digest);
-  return !others.includes(undefined) || (isEdit && isNew) ? "followed" : "undecided";
+  return !others.includes(undefined) || isEdit ? "followed" : "undecided";
 }

@@ -3,7 +3,7 @@
  * text in a `RecordRole` (frozen):
  *
  *     version SEQUENCE DIGEST PATH                  a member has begun to apply this version, from this path
- *     applied|unsettled|held|created                these items are in that part of the ledger
+ *     applied|unsettled|created                     these items are in that part of the ledger
  *     ITEM_ID
  *     ...
  *

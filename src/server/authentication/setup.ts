@@ -33,8 +33,8 @@ const POLL_MS = 1000;
 const REVOCATION_DELAY_MS = 10_000;
 /** A member whose copy is not followed asks its peers again after this time. */
 const COMPARISON_INTERVAL_MS = 3000;
-/** A restored member waits this long for its revocations to begin, so that a faulty file does not keep it down. */
-const FIRST_REVOCATION_WAIT_MS = 3 * REVOCATION_DELAY_MS;
+/** A new or restored member waits this long for its first pass to begin, so that a faulty file does not keep it down. */
+const FIRST_PASS_WAIT_MS = 3 * REVOCATION_DELAY_MS;
 const RETRY_MS = 100;
 const WARNING_INTERVAL_MS = 30_000;
 
@@ -145,7 +145,7 @@ export class AuthenticationSetup {
     }
     this.#provisioner = provisioner;
     const file = this.#file;
-    if (file !== undefined && provisioner.isNewToRecord) await this.#revokeBeforeServing(file, provisioner);
+    if (file !== undefined && provisioner.isNewToRecord) await this.#passBeforeServing(file, provisioner);
     else tasks.run(() => file ? this.#poll(file, provisioner) : this.#withdraw(provisioner));
   }
 
@@ -222,6 +222,7 @@ export class AuthenticationSetup {
   async #secure(provisioner: Provisioner): Promise<void> {
     const { tasks, log, environment } = this.#parts;
     const password = readRootPassword(environment);
+    if (this.#lastRead !== undefined) provisioner.checkPrefixes(this.#lastRead);
     let warningDueMs = tasks.monotonicMs() + POLL_MS;
     while (!provisioner.wasEverEnabled) {
       tasks.throwIfStopped();
@@ -238,15 +239,15 @@ export class AuthenticationSetup {
     }
   }
 
-  /** Starts to poll, and resolves once restored data no longer gives the access that the file has since dropped. */
-  async #revokeBeforeServing(file: UsersFile, provisioner: Provisioner): Promise<void> {
+  /** Starts to poll, and resolves after one whole pass, because restored data may give more than the file does. */
+  async #passBeforeServing(file: UsersFile, provisioner: Provisioner): Promise<void> {
     const { tasks, log } = this.#parts;
-    const deadlineMs = tasks.monotonicMs() + FIRST_REVOCATION_WAIT_MS;
+    const deadlineMs = tasks.monotonicMs() + FIRST_PASS_WAIT_MS;
     await this.#poll(file, provisioner);
     const mustWait = (): boolean => {
       const isSettled = this.#standing === "differing" || (this.#standing === "followed" && this.#passed !== undefined);
       const isOverdue = tasks.monotonicMs() >= deadlineMs && this.#pass === undefined;
-      return !isSettled && !isOverdue && this.#lastRead !== undefined && provisioner.hasUnrevoked(this.#lastRead);
+      return !isSettled && !isOverdue && this.#lastRead !== undefined;
     };
     if (mustWait()) log.info("comparing the grants with --auth-users-file before serving clients");
     while (mustWait()) {

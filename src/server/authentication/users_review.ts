@@ -14,17 +14,19 @@ export class UsersReview {
   readonly #log: Logger;
   #declared: Declarations | undefined;
   #authRevision = 0;
-  #review: Review = { doubts: [], undeclared: [], missing: [] };
+  #review: Review = { doubts: [], refusals: [], undeclared: [], missing: [] };
 
   constructor(log: Logger) {
     this.#log = log;
   }
 
   get conditions(): Condition[] {
-    const { doubts, undeclared, missing } = this.#review;
+    const { doubts, refusals, undeclared, missing } = this.#review;
     const named = undeclared.slice(0, NAMED_MAX);
     const moreCount = ({ length }: readonly unknown[]) => length > NAMED_MAX ? length - NAMED_MAX : undefined;
     return [
+      refusals.length > 0 &&
+      conditionOf("USERS_FILE_REFUSED", { doubts: refusals.slice(0, NAMED_MAX), moreCount: moreCount(refusals) }),
       doubts.length > 0 &&
       conditionOf("USERS_FILE_DOUBTFUL", { doubts: doubts.slice(0, NAMED_MAX), moreCount: moreCount(doubts) }),
       named.length > 0 && conditionOf("GRANTS_UNDECLARED", {
@@ -41,8 +43,11 @@ export class UsersReview {
     const { authRevision } = provisioner;
     if (declared === this.#declared && authRevision === this.#authRevision) return;
     const before = this.#review;
-    const { doubts, undeclared, missing } = this.#review = provisioner.review(declared);
+    const { doubts, refusals, undeclared, missing } = this.#review = provisioner.review(declared);
     if (hasNew(doubts, before.doubts)) this.#log.warn("--auth-users-file has doubtful prefixes", { doubts });
+    if (hasNew(refusals, before.refusals)) {
+      this.#log.error("--auth-users-file is refused for its doubtful new prefixes", { doubts: refusals });
+    }
     const commands = undeclared.map(({ command }) => command);
     if (hasNew(commands, before.undeclared.map(({ command }) => command))) {
       this.#log.warn("users and roles have grants that --auth-users-file does not declare; they stay until revoked", {

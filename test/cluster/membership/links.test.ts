@@ -130,3 +130,13 @@ test("unrelated timelines in the backup fail the summary, although the cluster s
     failsRestore: true,
   });
 });
+
+test("a refused users file fails the summary, although the cluster serves", () => {
+  const members = membersOf("a", "");
+  const conditions = [conditionOf("USERS_FILE_REFUSED")];
+  expect(summaryOf({ members }).failsRevocation).toBe(false);
+  expect(summaryOf({ members: [{ ...members[0], conditions }] })).toMatchObject({
+    isServing: true,
+    failsRevocation: true,
+  });
+});

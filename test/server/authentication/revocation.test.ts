@@ -164,6 +164,8 @@ class Copy {
     this.setup = await AuthenticationSetup.open({ tasks, log: this.log, disk, environment: {}, config });
     let isServing = false;
     const started = this.setup.start(this.#member).finally(() => isServing = true);
+    // The rejection is thrown below, once the clock has stopped.
+    started.catch(() => {});
     while (!isServing) await clock.advance(100);
     await started;
   }
@@ -289,6 +291,21 @@ test("a restored member revokes before it serves, although another has not start
   expect(keysOf(server)).toEqual(["a"]);
 });
 
+test("a restored member reduces access before it serves", async () => {
+  const [server, lost] = await startWith(tenantsWith({ app: { prefix: "a/", access: "readwrite" } }));
+  lost.remove();
+  await newMember(server, "restored", tenantsWith({ app: { prefix: "a/" } })).begin();
+  expect(server.member.keyspace.auth.permissions("app")).toMatchObject([{ type: 0 }]);
+});
+
+test("a file that was edited on a new disk of 0.11.0 is followed after a second upgrade", async () => {
+  const [server, lost] = await startWith(annWith("a"));
+  lost.remove();
+  const copy = await new Copy(server, "again").upgrade(["b"]);
+  expect(copy.codes).not.toContain("USERS_FILE_DIFFERS");
+  expect(keysOf(server)).not.toContain("a");
+});
+
 test.each(["", "users: ["])(
   "a restored member with the half-saved file %j serves, and revokes nothing",
   async (text) => {
@@ -308,16 +325,23 @@ test("neither a restart nor a join waits for the delay of a revocation", async (
   expect(server.clock.monotonicMs() - startMs).toBeLessThan(2000);
 });
 
-test.each<[string, (copy: Copy) => unknown]>([
-  ["is removed", (copy) => copy.remove()],
-  ["starts without a file", (copy) => copy.restart({ authUsersFile: "" })],
-  ["gets it too", (copy) => copy.edit(annWith("a"))],
-])("an earlier version on a new member applies once the member with the current one %s", async (_, leave) => {
-  const [server, first] = await startWith(annWith("a"));
-  await first.edit(annWith("a", "b"));
+test("an earlier version that all members have applies only as an edit of the current one", async () => {
+  const [server, first] = await startWith(annWith("a", "b"));
+  await Copy.start(server, "second", annWith("a", "b"));
+  await first.edit(annWith("a"));
+  first.remove();
+  const third = await Copy.start(server, "third", annWith("a", "b"));
+  expect([keysOf(server), third.codes]).toEqual([["a"], ["USERS_FILE_DIFFERS"]]);
+  await third.edit(annWith("a"));
+  await third.edit(annWith("a", "b"));
+  expect([keysOf(server), third.codes]).toEqual([["a", "b"], []]);
+});
+
+test("a new member's new version applies once the member with the current one starts without a file", async () => {
+  const [server, first] = await startWith(annWith("a", "b"));
   const second = await Copy.start(server, "second", annWith("a"));
   expect(keysOf(server)).toEqual(["a", "b"]);
-  await leave(first);
+  await first.restart({ authUsersFile: "" });
   await server.clock.advance(SETTLED_MS);
   expect([keysOf(server), second.codes]).toEqual([["a"], []]);
 });
@@ -497,16 +521,21 @@ const tenantsWith = (ranges: Record<string, object>): string =>
   });
 const TENANTS = { red: { prefix: "/t/red/" }, blue: { prefix: "/t/blue/" } };
 
-test("a doubtful new prefix is held back and the rest applies, until key and range-end confirm it", async () => {
+test("an edit with a doubtful new prefix changes nothing, until key and range-end confirm it", async () => {
   const [server, copy] = await startWith(tenantsWith(TENANTS));
-  await copy.edit(tenantsWith({ ...TENANTS, green: { prefix: "/t/" }, pink: { prefix: "/p/" } }));
-  expect([keysOf(server, "green"), keysOf(server, "pink"), copy.setup.isFileFailing]).toEqual([[], ["/p/"], true]);
-  expect(copy.setup.conditions).toMatchObject([{ text: expect.stringMatching(/role green .*\(not granted\)/) }]);
+  const { auth } = server.member.keyspace;
+  const { revision } = auth;
+  await copy.edit(tenantsWith({ red: TENANTS.red, green: { prefix: "/t/" }, pink: { prefix: "/p/" } }));
+  expect([auth.revision, copy.setup.isFileFailing]).toEqual([revision, true]);
+  expect(copy.setup.conditions).toMatchObject([{
+    code: "USERS_FILE_REFUSED",
+    text: expect.stringMatching(/revocations are not in effect: role green /),
+  }]);
   await copy.edit(tenantsWith({ ...TENANTS, green: { key: "/t/", "range-end": "/t0" } }));
   expect([keysOf(server, "green"), copy.codes, copy.setup.isFileFailing]).toEqual([["/t/"], [], false]);
 });
 
-test("a role keeps what it has while a permission is held back, which the next tenant does not get either", async () => {
+test("a prefix that all tenants get by a slip is refused for the next tenant too", async () => {
   const [server, copy] = await startWith(tenantsWith(TENANTS));
   const slip = { prefix: "/t/" };
   await copy.edit(tenantsWith({ red: slip, blue: slip }));
@@ -522,23 +551,23 @@ test("a doubtful prefix whose access is widened keeps its earlier access", async
   expect(server.member.keyspace.auth.permissions("all")).toMatchObject([{ type: 0, key: utf8("/") }]);
 });
 
-test("a prefix stays held back after the grants that raised the doubt are revoked", async () => {
-  const [server, copy] = await startWith(tenantsWith(TENANTS));
-  await copy.edit(tenantsWith({ green: { prefix: "/t/" } }));
-  const slipped = tenantsWith({ green: { prefix: "/t/" }, pink: { prefix: "/t/" } });
-  await copy.edit(slipped);
-  await copy.restart();
-  await Copy.start(server, "second", slipped);
-  expect(["red", "green", "pink"].flatMap((user) => keysOf(server, user))).toEqual([]);
+test("renaming a role that has a doubtful prefix locks nobody out", async () => {
+  const fileWith = (name: string, range: object) =>
+    JSON.stringify({
+      roles: [{ name, permissions: [{ access: "read", ...range }] }],
+      users: [ROOT, { name: "ann", roles: [name] }],
+    });
+  const [server, copy] = await startWith(fileWith("app", { key: "/", "range-end": "0" }));
+  await copy.edit(fileWith("app", { prefix: "/" }));
   expect(copy.codes).toEqual(["USERS_FILE_DOUBTFUL"]);
-  await copy.edit(tenantsWith(TENANTS));
-  expect([keysOf(server, "red"), copy.codes]).toEqual([["/t/red/"], []]);
+  await copy.edit(fileWith("service", { prefix: "/" }));
+  await copy.restart();
+  expect([keysOf(server), copy.codes]).toEqual([["/"], ["USERS_FILE_REFUSED"]]);
 });
 
-test("a doubtful prefix is held back on a new cluster too, but never if the role already has those keys", async () => {
-  const [server, copy] = await startWith(tenantsWith({ all: { prefix: "/" } }));
-  expect(keysOf(server, "all")).toEqual([]);
-  await copy.edit(tenantsWith({ all: { key: "\0", "range-end": "\0" } }));
+test("a doubtful prefix keeps a new cluster from serving, but is accepted if the role has those keys", async () => {
+  await expect(startWith(tenantsWith({ all: { prefix: "/" } }))).rejects.toThrow('role all has the prefix "/"');
+  const [server, copy] = await startWith(tenantsWith({ all: { key: "\0", "range-end": "\0" } }));
   await copy.edit(tenantsWith({ all: { prefix: "/" } }));
   await copy.restart();
   expect([keysOf(server, "all"), copy.setup.isFileFailing]).toEqual([["/"], false]);

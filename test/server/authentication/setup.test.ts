@@ -344,9 +344,9 @@ test("a doubtful prefix is reported, and a grant made by hand until it is revoke
     return codesOf(first.setup);
   };
   expect(await render(tenantWith("/red/", "red"))).toEqual([]);
-  expect(await render(tenantWith("/", "red"))).toEqual(["USERS_FILE_DOUBTFUL"]);
-  expect(await render(tenantWith("/", "red, root"))).toEqual(["USERS_FILE_DOUBTFUL"]);
-  expect(first.log.with("doubtful prefixes")).toHaveLength(1);
+  expect(await render(tenantWith("/", "red"))).toEqual(["USERS_FILE_REFUSED"]);
+  expect(await render(tenantWith("/", "red, root"))).toEqual(["USERS_FILE_REFUSED"]);
+  expect(first.log.with("doubtful new prefixes")).toHaveLength(1);
   expect(await render(tenantWith("/red/", "red"))).toEqual([]);
   const root = await logIn(server, "root", "hers");
   const zero = Uint8Array.of(0);
