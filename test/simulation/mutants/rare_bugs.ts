@@ -19,7 +19,7 @@ const VERDICT = "test/cluster/autopilot/verdict.test.ts";
 
 export const RARE_BUGS: Readonly<Record<string, RareBug>> = {
   // In the world of members.
-  "skip-checkpoint-fsync": { seed: 58, testFile: "test/storage/bolt/crash.sweep.test.ts" },
+  "skip-checkpoint-fsync": { seed: 39, testFile: "test/storage/bolt/crash.sweep.test.ts" },
   "judge-membership-change-once": { seed: 26, testFile: "test/member/cluster/reconfiguration.test.ts" },
   "retry-publication-at-once": { seed: 30, testFile: "test/member/startup/publication.test.ts" },
   "fence-for-an-older-leader": { seed: 4, testFile: REPEATED_WRITES },
