@@ -6,9 +6,10 @@
  */
 
 import { timeText } from "../base/text/time_text.ts";
+import { isSameIncarnation } from "../cluster/membership/mod.ts";
 import { endingAt, READABLE_ADVICE } from "./ending.ts";
 import { BackupError } from "./error.ts";
-import { chainOf, ownershipOf } from "./ownership.ts";
+import { chainOf, incarnationOf, ownershipOf } from "./ownership.ts";
 import type { Recording, Span } from "./recording.ts";
 import { exactTimeText, isLastReadable, type Target } from "./target.ts";
 
@@ -45,7 +46,15 @@ export function chooseRecording(recordings: readonly Recording[], target: Target
     }
     if (target.kind === "newest") return { recording: requireRestorable(owner!, candidates) };
     const ordered = [...chainOf(candidates), ...candidates.filter(({ rank }) => rank === -1)];
-    return target.kind === "time" ? byTime(ordered, target.ms) : { recording: byRevision(ordered, target.revision) };
+    if (target.kind !== "time") return { recording: byRevision(ordered, target.revision) };
+    const choice = byTime(ordered, target.ms);
+    const owned = candidates.filter((one) => owner && isSameIncarnation(incarnationOf(one), incarnationOf(owner)));
+    if (!owned.includes(choice.recording) && isWithin(owned, target.ms)) {
+      const problem = `only another cluster was stored at ${exactTimeText(target.ms)}, although the backup's owner ` +
+        "ran before and after that time";
+      throw selectOne(problem, candidates);
+    }
+    return choice;
   } catch (error) {
     const isWhole = recordings.every((one) => one.end !== undefined && endingAt(one, one.end.index).kind === "whole");
     if (!(error instanceof BackupError) || isWhole || isLastReadable(target)) throw error;
@@ -63,6 +72,12 @@ function requireRestorable(newest: Recording, recordings: readonly Recording[]):
     );
   }
   return newest;
+}
+
+/** Whether `ms` lies between the first and the last time of the recordings, even if they have a gap there. */
+function isWithin(recordings: readonly Recording[], ms: number): boolean {
+  const spans = recordings.flatMap(({ spans }) => spans).filter(({ isTimed }) => isTimed);
+  return spans.some(({ from }) => from[2] <= ms) && spans.some(({ to }) => ms <= to[2]);
 }
 
 function byTime(recordings: readonly Recording[], ms: number): Choice {

@@ -3,11 +3,15 @@
  * also lists the timelines that it has replaced, and together they are the chain.
  *
  * Releases up to 0.11.0 write timelines outside the chain, or archives without a head. A line is a series of timelines
- * of one Raft log, which only gaps separate. A later timeline of the owner's line is accepted as the owner, and so is
- * the last of an archive that has a single line. Anything else is a question for the operator.
+ * of one Raft log, which only gaps separate. A later timeline of the owner's line is accepted as the owner. Without a
+ * head, a line is replaced if another records it as an ancestor, and began after it had ended. If a single line
+ * remains, its last timeline is the owner.
+ *
+ * A restored cluster stores a timeline before it may write the head. That timeline is the heir of the one that was
+ * restored, and counts as the owner for as long as that one has not grown. Anything else is a question for the operator.
  */
 
-import { type Incarnation, isSameIncarnation } from "../cluster/membership/mod.ts";
+import { descentOf, type Incarnation, isSameIncarnation, type KnownIncarnation } from "../cluster/membership/mod.ts";
 import type { Origin } from "./format.ts";
 import type { Head } from "./heads.ts";
 import type { TimelineName } from "./names.ts";
@@ -29,6 +33,10 @@ export interface Ownership<T> {
   readonly owner: T | undefined;
   /** The other timelines that may hold the newest state. While there are any, a restore needs `--timeline`. */
   readonly rivals: readonly T[];
+  /** The timelines that are replaced, by the head or, if there is none, by their descendants. */
+  readonly replaced: readonly T[];
+  /** The timelines whose heir the owner is, directly or through others, oldest first. Their clusters may still run. */
+  readonly awaited: readonly T[];
 }
 
 export function rankIn({ owner }: Head, { folder }: TimelineName): number {
@@ -47,15 +55,67 @@ export function logIdOf({ name, origin }: Lineage): string {
 
 /** `all` must be in the order of their names. If the head's timeline is not among them, the one before it counts. */
 export function ownershipOf<T extends Lineage>(all: readonly T[]): Ownership<T> {
-  const named = chainOf(all).at(-1);
-  const last = all.findLast((one) => named === undefined || (one.rank === -1 && lineOf(one, all).includes(named))) ??
-    named;
-  if (last === undefined) return { owner: undefined, rivals: [] };
-  const line = lineOf(last, all);
-  if (named === undefined && line.length < all.length) return { owner: undefined, rivals: all };
+  const chain = chainOf(all);
+  const named = chain.at(-1);
+  const ended = named === undefined ? endedAncestorsOf(all) : [];
+  const current = all.filter((one) => !ended.includes(one));
+  const candidates = named === undefined
+    ? current.filter((one) => !all.some((source) => isHeir(one, source)))
+    : all.filter((one) => one === named || (one.rank === -1 && lineOf(one, all).includes(named)));
+  let owner = lastOfSingleLine(candidates, all);
+  if (owner === undefined) return { owner, rivals: current, replaced: ended, awaited: [] };
+
+  const awaited: T[] = [];
+  const heirsOf = (source: T): T[] => all.filter((one) => isHeir(one, source) && !awaited.includes(one));
+  for (let heir: T | undefined; (heir = lastOfSingleLine(heirsOf(owner), all)) !== undefined; owner = heir) {
+    awaited.push(...lineOf(owner, all));
+  }
+  const { endIndex, endMs } = owner;
+  const [line, heirs] = [lineOf(owner, all), heirsOf(owner)];
   const isRival = (one: T): boolean =>
-    line.includes(one) ? last.endIndex > 0 && one.endIndex > last.endIndex : one.rank === -1 && one.endMs > last.endMs;
-  return { owner: last, rivals: all.filter(isRival) };
+    line.includes(one)
+      ? endIndex > 0 && one.endIndex > endIndex
+      : heirs.includes(one) || (one.rank === -1 && one.endMs > endMs);
+  return {
+    owner,
+    rivals: current.filter((one) => !awaited.includes(one) && isRival(one)),
+    replaced: [...ended, ...chain].filter((one) => one !== owner && !awaited.includes(one)),
+    awaited,
+  };
+}
+
+/** Whether `history` was made from the backup at a time when `source` ended where it ends now. */
+export function isMadeFromEnd(history: Incarnation, source: Lineage): boolean {
+  const end = history.ancestors[0]?.backupEnd;
+  return end?.timeline === source.name.folder && end.index === source.endIndex && end.ms === source.endMs;
+}
+
+function isHeir(one: Lineage, source: Lineage): boolean {
+  return one.rank === -1 && isMadeFromEnd(incarnationOf(one), source);
+}
+
+/** Returns the last of `some`, or undefined unless they all belong to its line. */
+function lastOfSingleLine<T extends Lineage>(some: readonly T[], all: readonly T[]): T | undefined {
+  const last = some.at(-1);
+  const line = last === undefined ? [] : lineOf(last, all);
+  return some.every((one) => line.includes(one)) ? last : undefined;
+}
+
+/** Returns the timelines of each line that another line records as its ancestor, and that ended before that one began. */
+function endedAncestorsOf<T extends Lineage>(all: readonly T[]): T[] {
+  const lines = [...Map.groupBy(all, (one) => lineOf(one, all)[0]).values()];
+  // A line that records where the backup ended is judged by that record, as an heir.
+  const firsts = lines.map(([first]) => first).filter((first) => !incarnationOf(first).ancestors[0]?.backupEnd);
+  const isReplacedBy = (first: T, line: readonly T[]): boolean =>
+    descentOf(knownOf(first), knownOf(line.at(-1)!)) !== undefined &&
+    line.every(({ endMs }) => endMs > 0 && endMs <= (first.origin?.ms ?? 0));
+  return lines.filter((line) => firsts.some((first) => isReplacedBy(first, line))).flat();
+}
+
+/** The cluster's initial members are the keys of its marks. */
+function knownOf(timeline: Lineage): KnownIncarnation {
+  const history = incarnationOf(timeline);
+  return { history, members: Object.keys(history.marks).map((id) => ({ id })) };
 }
 
 /** Returns the timelines that are in the chain, oldest first. */

@@ -53,10 +53,10 @@ export async function summarizeTimelines(archive: Archive, archiveHead?: Head): 
       endMs: Math.max(0, ...notes.map(([, , ms]) => ms)),
     });
   }
-  const { owner, rivals } = ownershipOf(summaries);
+  const { owner, rivals, replaced } = ownershipOf(summaries);
   return summaries.map((one) => ({
     ...one,
-    role: one === owner ? "owner" : rivals.includes(one) ? "rival" : one.rank >= 0 ? "replaced" : "other",
+    role: one === owner ? "owner" : rivals.includes(one) ? "rival" : replaced.includes(one) ? "replaced" : "other",
   }));
 }
 

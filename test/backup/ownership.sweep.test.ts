@@ -38,7 +38,7 @@ async function passTogether(worlds: readonly BackupWorld[], seconds: number, wri
   for (let second = 0; second < seconds; second++) for (const world of worlds) await world.pass(1, writes);
 }
 
-test.each([0, 1])("a copy stores nothing beside an original with %d writes a second, or after it", async (writes) => {
+test.each([0, 1])("a copy yields to an original with %d writes a second, also after that stops", async (writes) => {
   const original = await stored(1);
   const copy = await copyOf(original);
   await passTogether([original, copy], 2 * SILENCE_SECONDS, writes);
@@ -56,14 +56,29 @@ test("a restored cluster takes over from a silent owner, whose timeline then exp
   const [source] = await foldersOf(world);
   await restoreBackup(world, world.moments.at(-1)!);
   await world.pass(SILENCE_SECONDS - 4, 1);
-  expect([obstacleOf(world), await foldersOf(world)]).toEqual(["BACKUP_TAKEOVER_PENDING", [source]]);
-  await world.pass(6, 1);
-  await world.archive(true);
-  await world.expectNewest();
+  expect([obstacleOf(world), world.names("head/").length]).toEqual([undefined, 1]);
   await expect(world.restore({ kind: "revision", revision: 500 })).rejects.toThrow("is between two timelines");
+  await world.pass(12, 1);
+  await world.archive(true);
+  expect(world.names("head/")).toHaveLength(2);
+  await world.expectNewest();
   await world.pass(30);
   expect(await foldersOf(world)).toEqual([expect.not.stringContaining(source)]);
   expect(world.failures).toEqual([]);
+  await world.server.stop();
+});
+
+test("writes that follow a restore are stored at once, and survive further restores before any head", async () => {
+  const world = await stored(15);
+  for (let count = 0; count < 3; count++) {
+    await restoreBackup(world, world.moments.at(-1)!);
+    await world.pass(3, 2);
+    await world.archive(true);
+    await world.expectNewest();
+  }
+  expect(world.names("head/")).toHaveLength(1);
+  await world.pass(SILENCE_SECONDS + 8);
+  expect((await world.recordings()).map(({ rank }) => rank).toSorted()).toEqual([0, 1, 2, 3]);
   await world.server.stop();
 });
 
@@ -77,7 +92,7 @@ test("an outage of the object store does not count as the owner's silence", asyn
   await copy.pass(2 * SILENCE_SECONDS);
   objects.read = read;
   await copy.pass(5);
-  expect(obstacleOf(copy)).toBe("BACKUP_TAKEOVER_PENDING");
+  expect([obstacleOf(copy), copy.names("head/").length]).toEqual([undefined, 1]);
   for (const { server } of [original, copy]) await server.stop();
 });
 
@@ -181,7 +196,7 @@ test("a backup without a head needs --timeline only if it has several lines", as
 
 test("a timeline outside the chain that ends later makes a restore ask", async () => {
   const world = await stored(11);
-  await restoreBackup(world, world.moments.at(-1)!);
+  await restoreSnapshot(world, await save(world));
   await world.adopt();
   await world.pass(3, 1);
   await world.archive(true);

@@ -8,7 +8,7 @@
  *
  * An archiver learns from the archive where to continue. It continues the newest timeline if the member's WAL is
  * provably the same log, and the timeline is intact. Otherwise it begins a new timeline, with a base (database copy).
- * It does either only while its cluster owns the archive (tenure.ts, succession.ts).
+ * It does either only while its cluster owns the archive, or waits to take it over (tenure.ts, succession.ts).
  */
 
 import { formatDuration } from "../../base/text/duration.ts";
@@ -448,7 +448,7 @@ export class Archiver {
       if (confirmed?.previous.number !== grant.previous.number) {
         throw new Discontinuity("shared", "another archiver has written to the backup");
       }
-      await this.#tenure.take(confirmed, timeline);
+      await this.#tenure.take(confirmed, timeline, poll);
     } catch (error) {
       await removePieces(timeline, base.name).catch(() => {});
       throw error;

@@ -3,14 +3,15 @@
  *
  *   the archive, and this member's cluster                             result
  *   has no timeline                                                    takes it
- *   has no head, but a timeline of this Raft log                       takes it, once a source that ran on is silent
  *   has a head that names this Raft log                                keeps it
  *   was recovered from the owner, and has stored nothing yet           takes it
  *   an operator has run `backup adopt`                                 takes it
  *   was restored from it, and the owner has stored nothing since       takes it, after the owner's longest silence
+ *   has no head, but a timeline of this Raft log that is not replaced  takes it, once a source that ran on is silent
  *
- * In any other case the archiver writes nothing. So once there is a head, a copy never displaces an original that has
- * run beside it, not even while that original is down later.
+ * Only the head waits for a silence: the archiver stores its timeline meanwhile. In any other case it writes nothing.
+ * So once there is a head, a copy never displaces an original that has run beside it, not even while that original is
+ * down later.
  */
 
 import {
@@ -21,8 +22,8 @@ import {
   isSameIncarnation,
 } from "../../cluster/membership/mod.ts";
 import type { Head, Owner } from "../heads.ts";
-import { chainOf, lineOf, logIdOf } from "../ownership.ts";
-import { backupEndOf, type TimelineSummary } from "../summary.ts";
+import { isMadeFromEnd, lineOf, logIdOf, ownershipOf } from "../ownership.ts";
+import { type TimelineSummary } from "../summary.ts";
 
 /** An archiver that wants to write, and what it knows of its member. */
 export interface Claimant {
@@ -50,21 +51,27 @@ export function decideSuccession(head: Head, all: readonly TimelineSummary[], cl
   const { history, isAdopting } = claimant;
   const line = ownLineOf(all, claimant);
   const logId = line.length > 0 ? logIdOf(line.at(-1)!) : undefined;
-  const owner = all.find(({ role }) => role === "owner");
-  const earlier = foldersOf([...chainOf(all), ...owner === undefined ? [] : lineOf(owner, all)]);
-  const kept = (head.owner?.kept ?? []).filter((folder) => earlier.includes(folder));
   if (all.length === 0) return { kind: "granted", logId, replaced: [], kept: [] };
 
-  if (head.owner === undefined && line.length > 0) {
+  const isReplaced = line.at(-1)?.role === "replaced";
+  // What the claimant and its copies have stored outside the chain says nothing about its claim.
+  const others = all.filter((one) =>
+    isReplaced || one.rank >= 0 || !(line.includes(one) || descentOf(one, { history, members: [] }) !== undefined)
+  );
+  const { owner, rivals, ...before } = ownershipOf(others);
+  const isUnchanged = owner !== undefined && rivals.length === 0 && isMadeFromEnd(history, owner);
+
+  if (head.owner === undefined && line.length > 0 && !isReplaced && !isUnchanged) {
     const sources = all.filter((one) => descentOf(line[0], one) !== undefined);
-    const beganMs = line[0].origin?.ms ?? Infinity;
-    const ended = foldersOf(sources.filter(({ endMs }) => endMs <= beganMs));
+    const ended = foldersOf(sources.filter(({ role }) => role === "replaced"));
     // A source that stored something after this line began may have been retired since, or may still be running.
-    const awaited = sources.filter(({ name }) => !ended.includes(name.folder));
+    const awaited = sources.filter(({ role }) => role !== "replaced");
     const kind = awaited.length === 0 || isAdopting ? "granted" : "after_silence";
     return { kind, awaited, logId, replaced: [...ended, ...foldersOf(line)], kept: ended };
   }
 
+  const earlier = foldersOf([...before.replaced, ...before.awaited, ...owner === undefined ? [] : lineOf(owner, all)]);
+  const kept = (head.owner?.kept ?? foldersOf(before.replaced)).filter((folder) => earlier.includes(folder));
   const replaced = [...new Set([...earlier, ...foldersOf(line)])];
   if (head.owner !== undefined && isSameIncarnation(head.owner.history, history) && claimant.match !== "different") {
     // The head's timeline is missing if it was lost, or if its archiver exited before it had stored the manifest.
@@ -80,9 +87,8 @@ export function decideSuccession(head: Head, all: readonly TimelineSummary[], cl
   const isRecovered = source?.isRecovery && isFromOwner && !hasStored;
   if (isRecovered || isAdopting) return { kind: "granted", ...takeover };
 
-  const end = backupEndOf(all);
-  const isUnchanged = hasReadOwner && end?.index === source.backupEnd!.index && end.ms === source.backupEnd!.ms;
-  return isUnchanged ? { kind: "after_silence", awaited: [owner], ...takeover } : { kind: "refused" };
+  const isDue = isUnchanged && !isReplaced;
+  return isDue ? { kind: "after_silence", awaited: [owner], ...takeover } : { kind: "refused" };
 }
 
 /** Returns the timelines of the claimant's own Raft log. If the WAL proves nothing, the failover logs are compared. */

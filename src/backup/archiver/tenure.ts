@@ -26,10 +26,14 @@ export type Comparison = Pick<Claimant, "compared" | "match">;
 export type Grant = Exclude<Succession, { kind: "refused" }> & {
   readonly previous: Head;
   readonly history: Incarnation;
+  /** Whether the head must still wait for a silence. The timeline may be stored meanwhile. */
+  readonly isPending: boolean;
 };
 
 /** The ends of the timelines that an archiver waits for, and since when, on the monotonic clock, it has seen them. */
 interface Silence {
+  /** The cluster that waits. It changes if the member is restored again while `backup run` goes on. */
+  readonly cluster: string;
   readonly ends: string;
   readonly sinceMs: number;
   /** Whether the archiver has seen other ends before, which shows that their cluster was running. */
@@ -55,9 +59,9 @@ export class Tenure {
   readonly #archive: Archive;
   readonly #checkMs: number;
   readonly #silenceMs: number;
-  /** The last head that named this archiver's timeline, or the one without an owner while `#unclaimed` is set. */
+  /** The last head that named this archiver's timeline, or the one in force while `#unclaimed` is set. */
   #head: Head | undefined;
-  /** The timeline that this archiver continues in an archive without an owner, until it may write the first head. */
+  /** The timeline that this archiver stores while it waits to write the head. */
   #unclaimed: { readonly timeline: Timeline; readonly poll: Poll } | undefined;
   /** Whether this archiver has had a complete timeline, whose disappearance it would have to report. */
   #hasStored = false;
@@ -133,18 +137,11 @@ export class Tenure {
   async #claim(timeline: Timeline, poll: Poll, head: Head): Promise<boolean> {
     const comparison: Comparison = { compared: timeline.name.folder, match: "same" };
     const verdict = await this.#decide(comparison, () => Promise.resolve(poll), head);
-    if (!("obstacle" in verdict)) {
-      await this.take(verdict, timeline);
-      return true;
-    }
-    if (head.owner !== undefined || verdict.obstacle.code !== "BACKUP_TAKEOVER_PENDING") {
+    if ("obstacle" in verdict) {
       this.#obstruct(verdict);
       return false;
     }
-    // Nobody owns the archive, so only the head has to wait. A backup that worked before an upgrade goes on.
-    this.#head = head;
-    this.#unclaimed = { timeline, poll };
-    this.obstacle = undefined;
+    await this.take(verdict, timeline, poll);
     return true;
   }
 
@@ -166,24 +163,37 @@ export class Tenure {
       const ownerId = previous.owner?.history.clusterId ?? all.find(({ role }) => role === "owner")?.name.cluster;
       return { obstacle: notOwned(ownerId, cluster), retryMs: askedMs + this.#checkMs };
     }
+    let isPending = false;
     if (succession.kind === "after_silence") {
       const { awaited = [] } = succession;
       const ends = awaited.map(({ endIndex, endMs }) => `${endIndex}@${endMs}`).join();
-      if (this.#silence?.ends !== ends) {
-        this.#silence = { ends, sinceMs: askedMs, hasGrown: this.#silence !== undefined };
+      if (this.#silence?.cluster !== cluster || this.#silence.ends !== ends) {
+        this.#silence = { cluster, ends, sinceMs: askedMs, hasGrown: this.#silence?.cluster === cluster };
       }
       const silenceMs = previous.owner?.silenceMs ?? this.#silenceMs;
       const dueMs = this.#silence.sinceMs + silenceMs;
-      const waiting = this.#silence.hasGrown
-        ? notOwned(awaited.at(-1)?.name.cluster, cluster)
-        : condition("BACKUP_TAKEOVER_PENDING", { silenceMs });
-      if (askedMs < dueMs) return { obstacle: waiting, retryMs: Math.min(dueMs, askedMs + this.#checkMs) };
+      isPending = askedMs < dueMs;
+      if (isPending && this.#silence.hasGrown) {
+        const obstacle = notOwned(awaited.at(-1)?.name.cluster, cluster);
+        return { obstacle, retryMs: Math.min(dueMs, askedMs + this.#checkMs) };
+      }
     }
-    return { ...succession, previous, history };
+    return { ...succession, previous, history, isPending };
   }
 
-  /** Stores the head that names `timeline`. Rejects with Discontinuity if another archiver has stored one first. */
-  async take({ previous, history: { clusterId, marks }, replaced, kept }: Grant, { name }: Timeline): Promise<void> {
+  /**
+   * Stores the head that names `timeline`, or leaves that to `checkHead` if it is pending. Rejects with Discontinuity if
+   * another archiver has stored one first.
+   */
+  async take(grant: Grant, timeline: Timeline, poll: Poll): Promise<void> {
+    const { previous, history: { clusterId, marks }, replaced, kept } = grant;
+    const { name } = timeline;
+    if (grant.isPending) {
+      this.#head = previous;
+      this.#unclaimed = { timeline, poll };
+      this.obstacle = undefined;
+      return;
+    }
     const isOther = (folder: string): boolean => folder !== name.folder;
     const head = await this.#archive.heads.take(previous, {
       history: { clusterId, marks },
@@ -202,7 +212,7 @@ export class Tenure {
     if (await this.#archive.heads.isOutdated(this.#head!)) throw new Discontinuity("shared", "the head has changed");
   }
 
-  /** Like `requireHead`, but also notices a head that is lost or damaged, and writes a first head that is due. */
+  /** Like `requireHead`, but also notices a head that is lost or damaged, and writes a pending head that is due. */
   async checkHead(): Promise<void> {
     this.#hasStored = true;
     const head = await this.#archive.heads.read();

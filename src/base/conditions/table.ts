@@ -209,11 +209,6 @@ export const MEMBER_ROWS = {
     "stores no backup, because its --backup-to belongs to {owner}",
     "compare them with `keelson backup list`. If this cluster is a copy, give it its own --backup-to. If it replaces the owner, run `keelson backup adopt --data-dir DIR` on this member's machine",
   ],
-  BACKUP_TAKEOVER_PENDING: [
-    "warning",
-    "stores no backup yet: it takes over that of the cluster it was restored from once that has stored nothing for {silenceMs}",
-    "wait. If that cluster has stopped for good, `keelson backup adopt --data-dir DIR` ends the wait",
-  ],
   BACKUP_VANISHED: [
     "problem",
     "has found its backup deleted, and begins it again, so earlier states cannot be restored",

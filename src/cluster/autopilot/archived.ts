@@ -31,9 +31,10 @@ export function ownTimelineOf(own: DataDisk, archived: readonly ArchivedTimeline
     timelines.at(-1);
 }
 
-/** Returns the backup's owner, if that has replaced this disk's incarnation. */
+/** Returns the backup's owner, or a descendant that may be the owner, if that has replaced this disk's incarnation. */
 export function successorOfDisk(own: DataDisk, archived: readonly ArchivedTimeline[]): ArchivedTimeline | undefined {
-  const owner = archived.find(({ role }) => role === "owner");
+  const owner = archived.find(({ role }) => role === "owner") ??
+    archived.findLast((one) => one.role === "rival" && descentOf(one, own) !== undefined);
   if (owner === undefined || isFreshRestore(own) || isSameIncarnation(owner.history, own.history)) return undefined;
   const timeline = ownTimelineOf(own, archived);
   // If the disk's timelines have expired, only the owner's ancestors still name it.

@@ -217,7 +217,7 @@ function ofBackup(members: readonly MemberHealth[]): Condition | false {
   }
   const reported = members.flatMap(({ conditions }) => conditions);
   // The member's own finding says why nothing is stored.
-  if (find(reported, "BACKUP_NOT_OWNED", "BACKUP_TAKEOVER_PENDING")) return false;
+  if (find(reported, "BACKUP_NOT_OWNED")) return false;
   // Only an archiver knows that the backup is empty. A wrong "nothing to restore" would make an operator do without it.
   const isAnyDown = members.some(({ name, response }) => name !== "" && response === undefined);
   const state = backups.some(({ isEmpty }) => isEmpty) ? conditionOf("BACKUP_EMPTY") : condition("BACKUP_UNKNOWN", {

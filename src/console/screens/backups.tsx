@@ -68,7 +68,7 @@ function NoBackup() {
 function ForeignBackup() {
   const member = overview.value!.members.find(({ backup }) => backup?.is_foreign);
   const conditions = asConditions(parseJson(member?.conditions ?? "")) ?? [];
-  const obstacle = find(conditions, "BACKUP_NOT_OWNED", "BACKUP_TAKEOVER_PENDING");
+  const obstacle = find(conditions, "BACKUP_NOT_OWNED");
   return (
     <div class="section">
       <p class="verdict bad" role="status">
