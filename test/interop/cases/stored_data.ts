@@ -219,15 +219,11 @@ async function openManaged(context: Context, folder: string): Promise<void> {
   if (existsSync(join(folder, "succeeded"))) await restoreSuccessor(context, folder);
 }
 
-/** The backup has the timelines of a cluster and of its restored successor, but no head. So a restore offers both. */
+/** The backup has the timelines of a cluster and of its restored successor, but no head. The recorded ancestry decides. */
 async function restoreSuccessor(context: Context, folder: string): Promise<void> {
   const directory = join(folder, "successor");
   const from = `file://${join(folder, "succeeded")}`;
-  const restore = ["backup", "restore", "--from", from, "--data-dir", directory, ...IDENTITY];
-  const { stderr } = await context.attempt(restore);
-  // The successor begins at a raised revision.
-  const [, id] = /--timeline (\S+) +revision \d{10}/.exec(stderr) ?? [];
-  await context.keelson([...restore, "--timeline", id]);
+  await context.keelson(["backup", "restore", "--from", from, "--data-dir", directory, ...IDENTITY]);
   const server = await start(context, "subject", directory);
   const value = await context.keelson(["get", "volume", "--print-value-only", "--endpoints", server.endpoint]);
   expectEqual("the successor's data is not restored", "new\n", value.stdout);
