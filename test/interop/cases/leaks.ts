@@ -8,7 +8,6 @@ const CALL_COUNT = 600;
 
 export const leaks: Case = {
   name: "leaks",
-  isGate: true,
   about: "two members that differ only in private data give equal responses to callers without access to it",
   // A fixed seed, so that a change is not blamed for an old fault.
   run: (context) => expectNoLeak(context, 1, [GUESTS], CALL_COUNT),
