@@ -9,7 +9,7 @@ import { parseJson } from "../text/json_text.ts";
 import { formatSize } from "../text/size.ts";
 import { CERTIFICATE_WARNING_DAYS, daysUntil, isRetentionShort, SHORT_RETENTION_GRACE_MS } from "../thresholds.ts";
 import { type Impairment, IMPAIRMENT_CODES, IMPAIRMENTS, OUT_OF_SERVICE } from "./impairments.ts";
-import { AUTOPILOT_ROWS, type Row, ROWS, SHORTFALL, STATUS_ROWS } from "./table.ts";
+import { AUTOPILOT_ROWS, type Effect, type Row, ROWS, SHORTFALL, STATUS_ROWS } from "./table.ts";
 
 export type ConditionCode = keyof typeof ROWS;
 export type Facts = Readonly<Record<string, string | number | readonly string[] | undefined>>;
@@ -19,8 +19,8 @@ export interface Condition {
   readonly code: ConditionCode;
   /** "problem": something does not work; "warning": it may soon not; "fine": nothing needs to be done. */
   readonly severity: "problem" | "warning" | "fine";
-  /** Set if the condition makes `status` fail: members hold incompatible data ("conflict"), or puts are refused. */
-  readonly effect?: "conflict" | "refusal";
+  /** Set if the condition makes `status` fail. */
+  readonly effect?: Effect;
   readonly facts: Facts;
   readonly text: string;
   readonly remedy?: string;
@@ -45,7 +45,7 @@ export function condition<C extends ConditionCode>(code: C, facts: FactsOf<C> & 
 /** Like `condition`, without type-checking the facts. Use it when they come from storage or are unknown. */
 export function conditionOf(code: ConditionCode, facts: Facts = {}): Condition {
   const [level, text, remedy]: Row = ROWS[code];
-  const rank = level === "conflict" || level === "refusal"
+  const rank = level === "conflict" || level === "refusal" || level === "lapse"
     ? { severity: "problem", effect: level } as const
     : { severity: level };
   return {

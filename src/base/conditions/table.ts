@@ -9,8 +9,12 @@
  * The file is long because it is one table, in which all codes and texts can be compared.
  */
 
-/** "conflict" (members hold incompatible data) and "refusal" (puts are refused) are problems that fail `status`. */
-type Level = "conflict" | "refusal" | "problem" | "warning" | "fine";
+/**
+ * The problems that fail `status`: members hold incompatible data ("conflict"), puts are refused ("refusal"), or the
+ * backup or a revocation does not take effect until an operator acts ("lapse").
+ */
+export type Effect = "conflict" | "refusal" | "lapse";
+type Level = Effect | "problem" | "warning" | "fine";
 /**
  * The definition of a condition. `text` and `remedy` are templates. `cause` is a short phrase that names the condition
  * in the one-line summary of the cluster's health.
@@ -205,12 +209,12 @@ export const MEMBER_ROWS = {
     "check the space and the permissions at --backup-to, and the member's disk; its log gives the error. It retries a base after 10 minutes, and a deletion after the next base",
   ],
   BACKUP_NOT_OWNED: [
-    "problem",
+    "lapse",
     "stores no backup, because its --backup-to belongs to {owner}",
     "compare them with `keelson backup list`. If this cluster is a copy, give it its own --backup-to. If it replaces the owner, run `keelson backup adopt --data-dir DIR` on this member's machine",
   ],
   BACKUP_VANISHED: [
-    "problem",
+    "lapse",
     "has found its backup deleted, and begins it again, so earlier states cannot be restored",
     "find out what deleted it, such as a lifecycle rule or a missing mount. Then restart this member, or run `keelson backup adopt --data-dir DIR` on its machine",
   ],
@@ -292,14 +296,14 @@ export const MEMBER_ROWS = {
     'correct the prefix, which its log names. If it is meant, write it with key and range-end; for all keys, set both to "\\0"',
   ],
   USERS_FILE_REFUSED: [
-    "problem",
+    "lapse",
     "refuses its --auth-users-file for a doubtful new prefix, so the file's changes and revocations are not in effect[: {doubts}][, and {moreCount} more in its log]",
     "correct the prefix, which its log names. If it is meant, write it with key and range-end",
   ],
   USERS_FILE_DIFFERS: [
     "warning",
     "does not apply its --auth-users-file, because the cluster follows another version",
-    "give every member the current file, or the same new edit of it. To return to an earlier version, let a member apply the current file first. Start or remove any member that is down",
+    "give every member the same file, and start or remove any member that is down",
   ],
   GRANTS_UNDECLARED: [
     "warning",
@@ -308,7 +312,7 @@ export const MEMBER_ROWS = {
   ],
   GRANTS_MISSING: [
     "warning",
-    "finds that grants of its --auth-users-file were taken away, and does not repeat them",
+    "finds that grants of its --auth-users-file were taken away, by hand or by a later version of the file, and does not repeat them",
     "remove from the file the grants that its log names, or add them by hand",
   ],
   AUTHENTICATION_MISSING: [

@@ -23,9 +23,8 @@ export function conditionsPage(): string {
   return `# Conditions
 
 [Monitoring](../monitoring.md#conditions) says where conditions are shown. Codes and the names of facts are stable; texts may
-change. \`{name}\` stands for a fact, and a part in brackets is shown only if its facts are known. \`conflict\` and \`refusal\` are
-problems with that \`effect\`, for which \`keelson status\` exits with 1. It also does so for \`BACKUP_NOT_OWNED\`,
-\`BACKUP_VANISHED\` and \`USERS_FILE_REFUSED\`.
+change. \`{name}\` stands for a fact, and a part in brackets is shown only if its facts are known. \`conflict\`, \`refusal\` and
+\`lapse\` are problems with that \`effect\`, for which \`keelson status\` exits with 1.
 
 ## Of any member
 

@@ -44,8 +44,8 @@ export async function showStatus(invocation: Invocation): Promise<number> {
     );
   }
   console.out(isForPrograms ? reportJson(seen) : screenOf(seen, style));
-  const { isServing, hasConflict, failsPuts, failsRestore, failsRevocation } = summaryOf(seen);
-  const hasFailure = hasConflict || failsPuts || failsRestore || failsRevocation;
+  const { isServing, hasConflict, failsPuts, hasLapse } = summaryOf(seen);
+  const hasFailure = hasConflict || failsPuts || hasLapse;
   return isServing && !hasFailure ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 

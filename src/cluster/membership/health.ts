@@ -106,10 +106,8 @@ export interface Summary {
    * CORRUPT alarm is raised, no quorum can write its WAL, or a member accepts no credential that may write.
    */
   readonly failsPuts: boolean;
-  /** Whether the backup lacks this cluster's data, and needs an operator: it is another cluster's, or has vanished. */
-  readonly failsRestore: boolean;
-  /** Whether a member refuses its users file, so that access that has left the file may still work. */
-  readonly failsRevocation: boolean;
+  /** Whether the backup or a revocation does not take effect until an operator acts. */
+  readonly hasLapse: boolean;
 }
 
 type Verdict = readonly [state: Summary["state"], detail: string];
@@ -155,11 +153,10 @@ export function summaryOf(cluster: ClusterHealth): Summary {
     detail = [detail, ...flaws].join("; ");
   }
   const failsPuts = isStuck || all.some(({ effect }) => effect === "refusal") || stalledQuorumOf(members).length > 0;
-  const failsRestore = find(all, "BACKUP_NOT_OWNED", "BACKUP_VANISHED") !== undefined;
-  const failsRevocation = find(all, "USERS_FILE_REFUSED") !== undefined;
+  const hasLapse = all.some(({ effect }) => effect === "lapse");
   const hasConflict = conflict !== undefined;
   const text = `${STATES[state]}: ${detail}`;
-  return { state, text, isServing, hasConflict, failsPuts, failsRestore, failsRevocation };
+  return { state, text, isServing, hasConflict, failsPuts, hasLapse };
 }
 
 /**

@@ -124,19 +124,19 @@ test.each([
 test("unrelated timelines in the backup fail the summary, although the cluster serves", () => {
   const members = membersOf("a", "");
   const conditions = [conditionOf("BACKUP_NOT_OWNED", { owner: "cluster aa" })];
-  expect(summaryOf({ members }).failsRestore).toBe(false);
+  expect(summaryOf({ members }).hasLapse).toBe(false);
   expect(summaryOf({ members: [{ ...members[0], conditions }] })).toMatchObject({
     isServing: true,
-    failsRestore: true,
+    hasLapse: true,
   });
 });
 
 test("a refused users file fails the summary, although the cluster serves", () => {
   const members = membersOf("a", "");
   const conditions = [conditionOf("USERS_FILE_REFUSED")];
-  expect(summaryOf({ members }).failsRevocation).toBe(false);
+  expect(summaryOf({ members }).hasLapse).toBe(false);
   expect(summaryOf({ members: [{ ...members[0], conditions }] })).toMatchObject({
     isServing: true,
-    failsRevocation: true,
+    hasLapse: true,
   });
 });
