@@ -12,8 +12,9 @@
  * 5. The member's disk comes first: the backup accepts a gap rather than use the disk's reserved space.
  * 6. The end of a timeline, and the newest timeline, are known from pointers, and never from a listing alone.
  * 7. A replay that reads the WAL to its end says whether the backup is whole, ends early or has a hole (`Ending`).
- * 8. One history owns an archive, and its head records which. Only the owner writes, a restore of the newest state
- *    returns the owner's, and only timelines that the head lists as replaced expire.
+ * 8. One history owns an archive, and its head records which. Only the owner writes, and a cluster that was restored
+ *    from the owner's end while that does not grow. A restore of the newest state returns the data of that one writer,
+ *    and only timelines that the head lists as replaced expire.
  *
  * The archive: names, link, format, pointers, heads, log_search, timeline, archive, format1, error. `LogFollower` treats an
  * entry as committed when a later hard state says so, or when the member has applied it in the entry's own term.

@@ -243,9 +243,7 @@ export class Tenure {
     const { clock, log } = this.#parts;
     if (obstacle.code !== this.obstacle?.code || clock.monotonicMs() - this.#loggedMs >= BACKUP_LAG_WARNING_MS) {
       this.#loggedMs = clock.monotonicMs();
-      log[obstacle.severity === "problem" ? "error" : "warn"](`the archiver ${obstacle.text}`, {
-        remedy: obstacle.remedy,
-      });
+      log.error(`the archiver ${obstacle.text}`, { remedy: obstacle.remedy });
     }
     this.obstacle = obstacle;
     this.#retryMs = retryMs;
