@@ -2,7 +2,7 @@
 
 import { compareBytes, equalBytes, isFromKey, latin1, prefixEnd, successor, utf8 } from "../../base/bytes.ts";
 import { keyText, shellWord } from "../../base/text/key_text.ts";
-import { type AuthStore, type Permission, ROOT } from "../../state/auth/mod.ts";
+import { type AuthStore, type Permission, PermissionType, ROOT } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";
 
 /** A role has a permission, or a user has a role. */
@@ -40,11 +40,18 @@ export function undeclaredGrants(auth: AuthStore, { roles, users }: Declarations
   return [...ofRoles, ...ofUsers];
 }
 
+/** Whether one permission of the role already allows all that `permission` does. */
+export function isWithinRole(auth: AuthStore, role: string, permission: Permission): boolean {
+  const widened = { ...permission, type: PermissionType.READWRITE };
+  return auth.permissions(role)?.some((held) => covers(held, permission) || covers(held, widened)) ?? false;
+}
+
 /** Whether `held` adds nothing to `wide`. It is then not worth revoking, and may be what `wide` should have been. */
-export function covers(wide: Permission, held: Permission): boolean {
-  const end = held.rangeEnd.length === 0 ? successor(held.key) : held.rangeEnd;
+function covers(wide: Permission, held: Permission): boolean {
+  const endOf = ({ key, rangeEnd }: Permission): Uint8Array => rangeEnd.length === 0 ? successor(key) : rangeEnd;
+  const end = endOf(held);
   return wide.type === held.type && compareBytes(wide.key, held.key) <= 0 &&
-    (isFromKey(wide.rangeEnd) || (!isFromKey(end) && compareBytes(end, wide.rangeEnd) <= 0));
+    (isFromKey(wide.rangeEnd) || (!isFromKey(end) && compareBytes(end, endOf(wide)) <= 0));
 }
 
 /** All permissions are compared after each change of a user or role. Making their IDs would take most of that time. */

@@ -60,6 +60,12 @@ export function itemsOfIds(ids: Iterable<string>): Item[] {
   return [...ids].flatMap((id) => attempt(() => parse(id)) ?? []);
 }
 
+/** Whether the file has granted an item, or has begun to. */
+export function isRecorded({ applied, unsettled }: Ledger, item: Item): boolean {
+  const id = itemId(item);
+  return applied.has(id) || unsettled.has(id);
+}
+
 export function byId(items: readonly Item[]): Items {
   return new Map(items.map((item) => [itemId(item), item]));
 }

@@ -5,10 +5,10 @@
 
 import { equalBytes, prefixEnd, utf8Text } from "../../base/bytes.ts";
 import { grantDoubt, type PrefixGrant } from "../../base/text/grant_doubt.ts";
-import { type AuthStore, PermissionType } from "../../state/auth/mod.ts";
+import type { AuthStore } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";
-import { covers, rangeId } from "./grants.ts";
-import { type Item, itemId, type Ledger } from "./ledger.ts";
+import { isWithinRole, rangeId } from "./grants.ts";
+import { isRecorded, type Ledger } from "./ledger.ts";
 
 /** A prefix is compared with at most this many grants inside it, so that thousands of roles do not stall the member. */
 const COMPARED_MAX = 100;
@@ -52,13 +52,9 @@ export function prefixDoubts(auth: AuthStore, ledger: Ledger, { roles }: Declara
     return doubt && `role ${role} has the prefix ${quoted}, which also ${doubt}`;
   };
   return declared.flatMap(({ prefix, ...grant }) => {
-    const item: Item = { kind: "permission", ...grant };
-    const id = itemId(item);
     const doubt = describe({ prefix, ...grant });
     if (doubt === undefined) return [];
-    const isGranted = auth.permissions(item.role)?.some((one) =>
-      covers(one, item) || covers(one, { ...item, type: PermissionType.READWRITE })
-    );
-    return { text: doubt, isNew: !isGranted && !ledger.applied.has(id) && !ledger.unsettled.has(id) };
+    const isKnown = isWithinRole(auth, grant.role, grant) || isRecorded(ledger, { kind: "permission", ...grant });
+    return { text: doubt, isNew: !isKnown };
   });
 }

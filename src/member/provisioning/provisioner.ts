@@ -5,10 +5,11 @@ import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import type { Read } from "../common/mod.ts";
 import { AuthChanges, type ChangedMember } from "./auth_changes.ts";
 import type { Declarations } from "./declarations.ts";
-import { type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
+import { isWithinRole, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
 import {
   byId,
   EMPTY_LEDGER,
+  isRecorded,
   type Item,
   itemId,
   type Items,
@@ -24,7 +25,7 @@ import { prefixDoubts } from "./prefix_doubts.ts";
 import { type ProvisioningReport, Reconciler } from "./reconciler.ts";
 import { RecordRole } from "./record_role.ts";
 import { dormantPasswords, droppedGrants, type Identification, planRevocations } from "./revocations.ts";
-import { type Copy, type Standing, standingOf } from "./standing.ts";
+import { type Copy, type Standing, type Verdict, verdictOf } from "./standing.ts";
 import { USERS_RECORD_ROLE, UsersRecord } from "./users_record.ts";
 
 export interface ProvisionedMember extends ChangedMember {
@@ -70,9 +71,8 @@ export interface ProvisionerParts {
 }
 
 /** What a pass would do with a member's declarations. */
-export interface Plan {
+export interface Plan extends Verdict {
   readonly declared: Declarations;
-  readonly standing: Standing;
   /** The digest of the version that was current when `standing` was decided. */
   readonly basis: string | undefined;
   /** What the pass would revoke. */
@@ -160,12 +160,11 @@ export class Provisioner {
 
   review(declared: Declarations): Review {
     const ledger = this.#ledger;
-    const isRecorded = (item: Item): boolean => ledger.applied.has(itemId(item)) || ledger.unsettled.has(itemId(item));
     const doubts = prefixDoubts(this.#auth, ledger, declared);
     return {
       doubts: doubts.filter(({ isNew }) => !isNew).map(({ text }) => text),
       refusals: doubts.filter(({ isNew }) => isNew).map(({ text }) => text),
-      undeclared: undeclaredGrants(this.#auth, declared).filter(({ grant }) => !isRecorded(grant)),
+      undeclared: undeclaredGrants(this.#auth, declared).filter(({ grant }) => !isRecorded(ledger, grant)),
       missing: missingItems(this.#auth, ledger, declared),
     };
   }
@@ -207,8 +206,8 @@ export class Provisioner {
     this.checkPrefixes(declared);
     const { versions } = this.#record;
     const digest = this.#digestOf(itemsOf(declared));
-    const standing = await standingOf(digest, this.#lastCopy, versions, () => this.#askForDigests());
-    return { declared, standing, basis: versions.at(-1)?.digest, dropped: droppedGrants(this.#ledger, declared) };
+    const verdict = await verdictOf(digest, this.#lastCopy, versions, () => this.#askForDigests());
+    return { ...verdict, declared, basis: versions.at(-1)?.digest, dropped: droppedGrants(this.#ledger, declared) };
   }
 
   /**
@@ -218,7 +217,7 @@ export class Provisioner {
    */
   async apply(plan: Plan, outdated?: AbortSignal): Promise<ProvisioningReport> {
     const report: ProvisioningReport = { changes: [], problems: [] };
-    const { declared, standing, basis } = plan;
+    const { declared, standing, isEarlier, basis } = plan;
     const { local, path } = this.#parts;
     const digest = this.#digestOf(itemsOf(declared));
     try {
@@ -227,6 +226,7 @@ export class Provisioner {
       if (standing === "followed") {
         await this.#takeOver();
         if (![basis, digest].includes(this.#record.current?.digest)) throw SUPERSEDED;
+        if (isEarlier) await this.#withhold(declared);
         await this.#saveCopy(digest, standing);
         if (this.#record.current?.digest !== digest) {
           this.#checked = undefined;
@@ -276,6 +276,18 @@ export class Provisioner {
     const settled = ledgerAfter(ledger, declared, failed);
     await this.#record.save(settled);
     await local?.save(settled);
+  }
+
+  /** Records as applied whatever would give access back, so that it is left out like a grant that was revoked by hand. */
+  async #withhold(declared: Declarations): Promise<void> {
+    const { ledger } = this.#record;
+    // A grant within an existing one replaces that, and the user of an OIDC person hides the person's groups.
+    const reducesAccess = (item: Item): boolean =>
+      item.kind === "permission"
+        ? isWithinRole(this.#auth, item.role, item)
+        : item.kind === "user" && this.#parts.identification.isPerson(item.user);
+    const withheld = [...itemsOf(declared)].filter(([, item]) => !reducesAccess(item));
+    await this.#record.save({ ...ledger, applied: new Map([...ledger.applied, ...withheld]) });
   }
 
   /** Moves what 0.11.0 has recorded into the cluster's record. */

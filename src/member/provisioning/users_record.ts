@@ -38,6 +38,7 @@ interface Batch {
 export class UsersRecord {
   readonly #role: RecordRole;
   readonly #ledgers = new WeakMap<object, Ledger>();
+  readonly #versions = new WeakMap<object, readonly Version[]>();
 
   constructor(role: RecordRole) {
     this.#role = role;
@@ -57,11 +58,16 @@ export class UsersRecord {
   }
 
   /** The versions, oldest first. Equal sequence numbers stay in the role's order, which all members share. */
-  get versions(): Version[] {
-    return [...this.#role.texts].flatMap((text) => {
-      const [, id, sequence, digest, path] = VERSION.exec(text) ?? [];
-      return id === undefined ? [] : { id, sequence: Number(sequence), digest, path };
-    }).sort((a, b) => a.sequence - b.sequence);
+  get versions(): readonly Version[] {
+    const { texts } = this.#role;
+    if (!this.#versions.has(texts)) {
+      const versions = [...texts].flatMap((text) => {
+        const [, id, sequence, digest, path] = VERSION.exec(text) ?? [];
+        return id === undefined ? [] : { id, sequence: Number(sequence), digest, path };
+      });
+      this.#versions.set(texts, versions.sort((a, b) => a.sequence - b.sequence));
+    }
+    return this.#versions.get(texts)!;
   }
 
   /** The version that the cluster follows, or undefined if none has been applied. */

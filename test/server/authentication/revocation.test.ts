@@ -254,14 +254,14 @@ test("a new member with another file changes nothing while a member has the curr
   expect([keysOf(server), second.codes]).toEqual([["a", "c"], []]);
 });
 
-test("a copy that has missed an edit never applies, until it is edited", async () => {
+test("a copy that has missed an edit gives nothing back, until it is edited", async () => {
   const [server, first] = await startWith(annWith("a", "b"));
   const second = await Copy.start(server, "second", annWith("a", "b"));
   await first.edit(annWith("a"));
   first.remove();
   await server.clock.advance(SETTLED_MS);
   await second.restart();
-  expect([keysOf(server), second.codes]).toEqual([["a"], ["USERS_FILE_DIFFERS"]]);
+  expect([keysOf(server), second.codes]).toEqual([["a"], ["GRANTS_MISSING"]]);
   await second.edit(annWith("c"));
   expect([keysOf(server), second.codes]).toEqual([["c"], []]);
 });
@@ -325,16 +325,45 @@ test("neither a restart nor a join waits for the delay of a revocation", async (
   expect(server.clock.monotonicMs() - startMs).toBeLessThan(2000);
 });
 
-test("an earlier version that all members have applies only as an edit of the current one", async () => {
+test("an earlier version that all members have gives access back only as an edit of the current one", async () => {
   const [server, first] = await startWith(annWith("a", "b"));
   await Copy.start(server, "second", annWith("a", "b"));
-  await first.edit(annWith("a"));
+  await first.edit(annWith("a", "c"));
   first.remove();
   const third = await Copy.start(server, "third", annWith("a", "b"));
-  expect([keysOf(server), third.codes]).toEqual([["a"], ["USERS_FILE_DIFFERS"]]);
-  await third.edit(annWith("a"));
+  await server.clock.advance(SETTLED_MS);
+  expect([keysOf(server), third.codes]).toEqual([["a"], ["GRANTS_MISSING"]]);
+  await third.edit(annWith("a", "c"));
+  expect(keysOf(server)).toEqual(["a", "c"]);
   await third.edit(annWith("a", "b"));
   expect([keysOf(server), third.codes]).toEqual([["a", "b"], []]);
+});
+
+test("an edit that removes the newest user applies although it comes with a new machine", async () => {
+  const [server, first] = await startWith(annWith("a"));
+  await first.edit(fileOf({ app: ["a"] }, { ann: ["app"], bob: ["app"] }));
+  first.remove();
+  const second = await Copy.start(server, "second", annWith("a"));
+  expect([keysOf(server), keysOf(server, "bob"), second.codes]).toEqual([["a"], [], []]);
+});
+
+test("an earlier version that comes with a new machine narrows a permission that was widened since", async () => {
+  const withAccess = (access: string) =>
+    JSON.stringify({ roles: [{ name: "app", permissions: [{ access, key: "a" }] }], users: [ROOT] });
+  const [server, first] = await startWith(withAccess("read"));
+  await first.edit(withAccess("readwrite"));
+  first.remove();
+  const second = await Copy.start(server, "second", withAccess("read"));
+  expect([server.member.keyspace.auth.permissions("app")!.map(({ type }) => type), second.codes]).toEqual([[0], []]);
+});
+
+test("an earlier version revokes nothing while a member that is down may have the current one", async () => {
+  const [server, first] = await startWith(annWith("a"));
+  await first.edit(annWith("a", "b"));
+  first.stop();
+  const second = await Copy.start(server, "second", annWith("a", "c"));
+  await second.edit(annWith("a"));
+  expect([keysOf(server), second.codes]).toEqual([["a", "b"], ["USERS_FILE_DIFFERS"]]);
 });
 
 test("a new member's new version applies once the member with the current one starts without a file", async () => {
