@@ -14,6 +14,7 @@
  *       snap/db.diverged[.<n>]            what `db` was when it was found to differ
  *       snap/db.quarantine                whether `db` is known to be wrong (integrity/quarantine_record.ts)
  *       snap/tmp*                         being written; removed at the next start
+ *       snap/tmp.wal-is-preallocated      the last segment has its full size (wal/preallocation_mark.ts)
  *       times                             when revisions were written, for `--to-time`
  *       wal/                              the log, each segment locked; elsewhere with --wal-dir
  *

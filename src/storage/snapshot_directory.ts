@@ -18,6 +18,7 @@ import {
   snapshotFileFault,
   snapshotFileName,
 } from "./snapshot_file.ts";
+import { PREALLOCATION_MARK_NAME } from "./wal/mod.ts";
 
 const RECEIVED_SUFFIX = ".snap.db";
 /** The prefix of the file that an interrupted defragmentation by etcd leaves behind. */
@@ -51,6 +52,7 @@ export class SnapshotDirectory {
   async tidy(): Promise<void> {
     this.#namesAtStart = await this.#disk.list(this.path);
     for (const name of this.#namesAtStart) {
+      if (name === PREALLOCATION_MARK_NAME) continue;
       const path = `${this.path}/${name}`;
       if (name.startsWith(TEMPORARY_PREFIX)) await removeUnfinished(this.#disk, path);
       else if (name.startsWith(DEFRAGMENTATION_PREFIX)) {

@@ -34,7 +34,7 @@ export const BREAKS: readonly Break[] = [
       { page, from: "--initial-cluster-token $TOKEN", to: "--continue-at $REVISION" },
     ]),
   },
-  { title: "A member and `recover` refuse a WAL that was cut within a record and a sector." },
+  { title: "A member and `recover` refuse a WAL that was cut short." },
   { title: "A member refuses a CRL file with a damaged PEM block." },
 
   { title: "A caller on loopback can no longer set up authentication." },

@@ -68,7 +68,7 @@ export async function readStopped(
   };
   const { metadata, hardState, tail, lastIndex, truncation: found } = await syncWal(
     systemDisk,
-    { directory: walPath, from: snapshot, clock: systemClock, log },
+    { directory: walPath, snapDirectory: directory.snapshots.path, from: snapshot, clock: systemClock, log },
     { metadata: () => {}, entry: keep },
   );
   tail.forEach(keep);

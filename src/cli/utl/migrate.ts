@@ -1,5 +1,6 @@
 /** `migrate` converts the database of a stopped member to the schema of an older or newer etcd version. */
 
+import { dirname } from "node:path";
 import { silentLogger } from "../../io/log.ts";
 import { systemClock, systemDisk } from "../../io/system/mod.ts";
 import { utf8 } from "../../base/bytes.ts";
@@ -63,7 +64,7 @@ async function migrate(
   }
   let needed: SchemaVersion | undefined;
   try {
-    needed = await versionOfWal(walPath(flags.string("data-dir")));
+    needed = await versionOfWal(flags.string("data-dir"));
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     (await console.log()).error("Failed to finalize config", { error });
@@ -138,7 +139,8 @@ function stepsBetween(current: SchemaVersion, target: SchemaVersion): SchemaVers
 }
 
 /** Returns the oldest etcd version that can read the WAL's entries after the newest snapshot. */
-async function versionOfWal(directory: string): Promise<SchemaVersion | undefined> {
+async function versionOfWal(dataDirectory: string): Promise<SchemaVersion | undefined> {
+  const directory = walPath(dataDirectory);
   if (await systemDisk.stat(directory) === undefined) {
     throw failed(
       `failed to get the lastest snapshot: [readWALNames] fileutil.ReadDir failed: ` +
@@ -150,6 +152,7 @@ async function versionOfWal(directory: string): Promise<SchemaVersion | undefine
     const snapshot = await findSnapshot(systemDisk, directory);
     const opened = await Wal.open(systemDisk, {
       directory,
+      snapDirectory: dirname(databasePath(dataDirectory)),
       from: { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 },
       clock: systemClock,
       log: silentLogger,

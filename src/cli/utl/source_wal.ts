@@ -17,7 +17,7 @@ import { idText } from "../../cluster/membership/mod.ts";
 import type { Entry } from "../../cluster/raft/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
-import { findSnapshot, readWal, type Truncation, Wal, WalError } from "../../storage/wal/mod.ts";
+import { findSnapshot, readWal, type Truncation, Wal, WalError, type WalVisitor } from "../../storage/wal/mod.ts";
 import {
   CommandError,
   type CommandLog,
@@ -270,7 +270,9 @@ export async function readRemainder(database: BoltDatabase, directory: string): 
     if (found.index > index) entries.push({ ...found, data: found.data.slice() });
   };
   try {
-    const end = await readWal(systemDisk, directory, from, { metadata: (found) => memberId = found.memberId, entry });
+    const visitor: WalVisitor = { metadata: (found) => memberId = found.memberId, entry };
+    const snapDirectory = dirname(await pathInMember(database.file.path) ?? database.file.path);
+    const end = await readWal(systemDisk, directory, from, visitor, { snapDirectory });
     end.tail.forEach(entry);
     truncation = end.truncation;
   } catch (error) {

@@ -135,6 +135,7 @@ async function initialize(
   const checkpoint = await createDatabase(options, directory, target);
   const wal = await Wal.create(options.disk, {
     directory: directory.walPath,
+    snapDirectory: directory.snapshots.path,
     segmentSize: options.walSegmentSize,
     metadata,
     clock: options.clock,
@@ -237,6 +238,7 @@ async function restart(
   const replay = new Replay(options, target, snapshot, loaded);
   const opened = await Wal.open(disk, {
     directory: directory.walPath,
+    snapDirectory: directory.snapshots.path,
     segmentSize: options.walSegmentSize,
     from: snapshot,
     clock,

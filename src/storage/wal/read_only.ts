@@ -3,7 +3,7 @@ import { silentLogger } from "../../io/log.ts";
 import type { Entry } from "../../cluster/raft/mod.ts";
 import { listSegments, selectSegments } from "./directory.ts";
 import { LogReader, type WalPosition, type WalVisitor } from "./reader.ts";
-import { findTruncation, type Truncation } from "./truncation.ts";
+import { findTruncation, type Truncation, type TruncationOptions } from "./truncation.ts";
 
 export interface WalEnd {
   /** The entries that are not known to be committed. */
@@ -16,7 +16,13 @@ export interface WalEnd {
  * Reads a WAL as `Wal.open` does, but takes no lock and repairs nothing, so the disk may be read-only. `visitor` gets
  * the committed entries after `from`. Rejects with WalError or DiskError.
  */
-export async function readWal(disk: Disk, directory: string, from: WalPosition, visitor: WalVisitor): Promise<WalEnd> {
+export async function readWal(
+  disk: Disk,
+  directory: string,
+  from: WalPosition,
+  visitor: WalVisitor,
+  options: TruncationOptions = {},
+): Promise<WalEnd> {
   const segments = selectSegments(directory, await listSegments(disk, directory, silentLogger), from.index);
   const reader = new LogReader(from, visitor);
   let truncation: Truncation | undefined;
@@ -24,8 +30,9 @@ export async function readWal(disk: Disk, directory: string, from: WalPosition, 
     const path = `${directory}/${name}`;
     const file = await disk.open(path);
     try {
-      const end = await reader.readSegment(file, path, position === segments.length - 1);
-      truncation = await findTruncation(disk, file, end);
+      const isLast = position === segments.length - 1;
+      const end = await reader.readSegment(file, path, isLast);
+      if (isLast) truncation = await findTruncation(disk, file, end, options);
     } finally {
       await file.close();
     }

@@ -2,14 +2,18 @@
  * Decides whether the last segment has lost its end, as in an interrupted copy. Unlike a torn tail, the missing part may
  * have been acknowledged.
  *
- * A segment is preallocated, so a crash normally leaves its size alone. But appends extend a segment that is short: after
- * a failed preallocation, and after etcd has repaired it. A crash or a full disk then leaves the file at the end of a
- * sector or of a write, and a write ends with a record. So no crash leaves a file that ends within both a record and a
- * sector. `Wal.open` keeps that true: it appends only when the durable size is the preallocated one or a record's end.
+ * A segment is preallocated, and keeps that size until it has a successor. While a mark records that
+ * (preallocation_mark.ts), a shorter segment was cut, and is whole only if zeros still follow its last record.
+ *
+ * There is no mark after etcd or 0.11.0 has used the WAL, or after a failed preallocation. Appends may then have extended
+ * a short segment. A crash or a full disk leaves such a file at the end of a sector or of a write, and a write ends with
+ * a record. So no crash leaves a file that ends within both a record and a sector. `Wal.open` keeps that true: it appends
+ * only when the durable size is the preallocated one or a record's end.
  */
 
 import type { Disk, File } from "../../io/disk.ts";
 import { WalError } from "./error.ts";
+import { hasPreallocationMark } from "./preallocation_mark.ts";
 import type { SegmentEnd } from "./reader.ts";
 import { SEGMENT_SIZE } from "./segment.ts";
 import { endsWithinRecord, SECTOR_SIZE } from "./tail.ts";
@@ -18,8 +22,8 @@ export interface Truncation {
   readonly path: string;
   readonly size: number;
   /**
-   * Whether no crash can leave this end. Otherwise it is a whole number of sectors, which a crash leaves only in rare
-   * cases, and no `.broken` copy shows a repair as the reason why the segment is short.
+   * Whether no crash can leave this end. Otherwise the WAL has no mark, and the segment is a whole number of sectors,
+   * which a crash leaves only in rare cases.
    */
   readonly isCertain: boolean;
   /** What was found, without the path. */
@@ -30,18 +34,29 @@ const ADVICE = "acknowledged writes may be missing, and the WAL was left unchang
   "Otherwise remove this member, and add it again with an empty data directory. If it is the only voter, or the " +
   "quorum is lost, `keelson recover --to-last-readable` accepts the loss";
 
+export interface TruncationOptions {
+  /** The member's `member/snap`, which holds the mark. Without it, no mark is read or written. */
+  readonly snapDirectory?: string;
+  /** Bytes preallocated per segment. Default: 64,000,000, as etcd. */
+  readonly segmentSize?: number;
+}
+
 /** Judges the `end` of the last segment. Returns undefined if nothing shows that it was cut short. */
 export async function findTruncation(
   disk: Disk,
   file: File,
   { offset, size, tornEnd }: SegmentEnd,
-  segmentSize = SEGMENT_SIZE,
+  { snapDirectory, segmentSize = SEGMENT_SIZE }: TruncationOptions,
 ): Promise<Truncation | undefined> {
-  if (tornEnd === undefined || size >= segmentSize || !await endsWithinRecord(file, offset, size)) return undefined;
-  const isCertain = size % SECTOR_SIZE !== 0;
-  if (!isCertain && await disk.stat(`${file.path}.broken`) !== undefined) return undefined;
+  if (size >= segmentSize) return undefined;
+  const isWithinRecord = await endsWithinRecord(file, offset, size);
+  if (size > offset && !isWithinRecord) return undefined;
+  const isTorn = isWithinRecord && tornEnd !== undefined;
+  const isCertain = await hasPreallocationMark(disk, snapDirectory) || (isTorn && size % SECTOR_SIZE !== 0);
+  // etcd leaves a segment short when it repairs it, and keeps a copy with this name.
+  if (!isCertain && (!isTorn || await disk.stat(`${file.path}.broken`) !== undefined)) return undefined;
   const found = `the segment ${isCertain ? "was" : "seems to have been"} cut short: ` +
-    `it ends within a record, at byte ${size} of ${segmentSize}`;
+    `it ends ${isWithinRecord ? "within a record, " : ""}at byte ${size} of ${segmentSize}`;
   return { path: file.path, size, isCertain, found };
 }
 

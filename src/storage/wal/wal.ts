@@ -18,7 +18,8 @@
  *             segment's name has its first three records.
  *   open      Write the end of the log again and sync it, since after a killed process or a failed sync it may be only
  *             in the page cache. Then copy a torn tail aside, and durably cut it off before anything is appended.
- *             A segment that was cut short is refused instead (truncation.ts).
+ *             A segment that was cut short is refused instead (truncation.ts). The mark that proves such a cut is
+ *             removed before the segment is shortened, and set only once its full size is durable.
  *
  * The file is long so that the order of all these steps can be read in one place.
  */
@@ -33,11 +34,12 @@ import { parentOf } from "../../io/path.ts";
 import { LOST_AND_FOUND, syncParent } from "../path.ts";
 import { listSegments, selectSegments } from "./directory.ts";
 import { WalError } from "./error.ts";
+import { clearPreallocationMark, setPreallocationMark } from "./preallocation_mark.ts";
 import { LogReader, type SegmentEnd, type WalPosition, type WalVisitor } from "./reader.ts";
 import { RecordWriter, type WalMetadata, type WalSnapshot } from "./record.ts";
 import { SEGMENT_SIZE, type SegmentName, segmentName } from "./segment.ts";
 import { readFully, SECTOR_SIZE } from "./tail.ts";
-import { findTruncation, type Truncation, truncationError } from "./truncation.ts";
+import { findTruncation, type Truncation, truncationError, type TruncationOptions } from "./truncation.ts";
 
 /** The size of the encoding buffer for ordinary appends. It grows for larger ones. */
 const WAL_BUFFER_SIZE = 1 << 20;
@@ -77,14 +79,12 @@ export interface WalObserver {
   written(size: number): void;
 }
 
-export interface WalOptions {
+export interface WalOptions extends TruncationOptions {
   /** The directory of the segments, their temporary files, and the `.broken` copies that repairs leave. */
   readonly directory: string;
   readonly clock: Clock;
   readonly log: Logger;
   readonly observer?: WalObserver;
-  /** Bytes preallocated per segment. Default: 64,000,000, as etcd. */
-  readonly segmentSize?: number;
 }
 
 export interface WalCreateOptions extends WalOptions {
@@ -232,6 +232,7 @@ export class Wal {
         await disk.syncDirectory(parentOf(directory));
       }
       file.onRenamed?.(`${directory}/${name}`);
+      await setPreallocationMark(disk, options.snapDirectory, file);
     } catch (error) {
       await file?.close();
       if (!(error instanceof DiskError)) throw error;
@@ -262,7 +263,9 @@ export class Wal {
         });
       }
       const { metadata, hardState, lastIndex } = contents;
-      const isAllocated = await prepareTail(disk, options, segments[segments.length - 1], end);
+      const last = segments[segments.length - 1];
+      const isAllocated = await prepareTail(disk, options, last, end);
+      if (isAllocated) await setPreallocationMark(disk, options.snapDirectory, last.file);
       const wal = new Wal(disk, options, { metadata, segments, hardState, lastIndex, offset: end.offset, crc });
       // If preallocation failed, write no zeros ahead of appends: on a full disk they would take the space of entries.
       if (!isAllocated) wal.#zeroedOffset = Infinity;
@@ -518,12 +521,14 @@ export class Wal {
     await this.#flush();
     const next = await this.#next;
     if (next instanceof DiskError) throw next;
-    await this.#tail.file.truncate(this.#offset);
-    await this.#timed(this.#tail.file.syncData());
+    const previous = this.#tail.file;
+    const previousSize = this.#offset;
     const path = `${this.#options.directory}/${ENTRIES_TEMPORARY}`;
     await this.#rename(next, path);
     this.#hardState = hardState;
     await this.#cut(next, entries);
+    // This only frees space. Before the cut, a crash would leave a last segment that seems to have been cut short.
+    await previous.truncate(previousSize);
     this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
     this.#recordedCommit = hardState.commit;
     this.#durableCommit = hardState.commit;
@@ -673,7 +678,7 @@ async function readAndSync<T>(disk: Disk, options: WalOpenOptions, visitor: WalV
     await syncParent(disk, directory);
     const { metadata, hardState, lastIndex, snapshots, crc } = reader;
     assert(metadata !== undefined, "every segment has metadata");
-    const truncation = await findTruncation(disk, file, end, options.segmentSize);
+    const truncation = await findTruncation(disk, file, end, options);
     return await use(segments, { metadata, hardState, tail, lastIndex, snapshots, truncation }, end, crc);
   } catch (error) {
     for (const { file } of segments) await file.close();
@@ -696,6 +701,7 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
   // A short segment loses its zeros too. An append could cross their end, and a power failure could keep the old size,
   // which would look as if the file had been cut short (truncation.ts).
   if (end.tornEnd !== undefined || (end.offset < end.size && end.size < segmentSize)) {
+    await clearPreallocationMark(disk, options.snapDirectory);
     await file.truncate(end.offset);
     await file.syncData();
   }

@@ -15,6 +15,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { PREALLOCATION_MARK_NAME } from "../../../src/storage/wal/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 import { runTool } from "../tool.ts";
 
@@ -187,6 +188,9 @@ test("the ends that a crash leaves are accepted: a torn write, also one that ext
   writeFileSync(segment(), bytes);
   expect(await restore()).toEqual({ revision: REVISION, warnings: "" });
   writeFileSync(segment(), bytes.subarray(0, Math.ceil((end + 8) / 512) * 512));
+  expect((await restore()).error).toContain("was cut short");
+  // etcd deletes the mark when it starts, before it repairs a segment.
+  rmSync(join(wal, "../snap", PREALLOCATION_MARK_NAME));
   expect((await restore()).error).toContain("seems to have been cut short");
   writeFileSync(`${segment()}.broken`, "");
   expect(await restore()).toEqual({ revision: REVISION, warnings: "" });

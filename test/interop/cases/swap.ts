@@ -1,5 +1,6 @@
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { PREALLOCATION_MARK_NAME } from "../../../src/storage/wal/mod.ts";
 import { delay } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
@@ -53,6 +54,9 @@ async function passAround(context: Context, origin: typeof ORIGINS[number]): Pro
     ]);
     before = await record(server);
     await server.stop((context.settings.seed + turn) % 2 === 0 ? "SIGKILL" : "SIGTERM");
+    // etcd can leave a short segment, so its start must end Keelson's record that there is none.
+    const isMarked = existsSync(join(dataDirectory, "member", "snap", PREALLOCATION_MARK_NAME));
+    expectEqual(`${who}: whether the WAL is marked as preallocated`, String(hand === "subject"), String(isMarked));
     if (hand === "subject") await checkWithTools(dataDirectory);
   }
   return dataDirectory;

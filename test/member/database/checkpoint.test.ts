@@ -8,6 +8,7 @@ import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { readMeta, restoreState } from "../../../src/member/database/restore.ts";
 import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
+import { PREALLOCATION_MARK_NAME } from "../../../src/storage/wal/mod.ts";
 import { TestMember, type TestMemberOptions } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
@@ -524,7 +525,8 @@ describe("a checkpoint", () => {
     const defragmented = server.member.defragment().then(() => "done", (error) => String(error));
     await server.stop();
     expect(await defragmented).toContain("stopped");
-    expect([...server.disk.contents().keys()].filter((name) => name.includes("tmp"))).toEqual([]);
+    expect([...server.disk.contents().keys()].filter((name) => name.includes("tmp")))
+      .toEqual([`data/member/snap/${PREALLOCATION_MARK_NAME}`]);
   });
 });
 
