@@ -305,6 +305,21 @@ export const MEMBER_ROWS = {
     "does not apply its --auth-users-file, because the cluster follows another version",
     "give every member the same file, and start or remove any member that is down",
   ],
+  USERS_FILE_DISPUTED: [
+    "lapse",
+    "does not apply an edit of its --auth-users-file, because another member has another version, so the edit's revocations are not in effect",
+    "give every member the same file",
+  ],
+  USERS_FILE_EARLIER: [
+    "lapse",
+    "has an earlier version of the --auth-users-file, which would give back revoked access, so nothing of it is in effect",
+    "give every member the current file. If this version is meant, confirm it[ with {commands}]; its log has the command",
+  ],
+  USERS_FILE_RESCUES: [
+    "warning",
+    "has an --auth-users-file that only rescues an administrator, and so revokes nothing",
+    "remove the file once you can log in. To revoke all that it lacks, give it an empty list of roles",
+  ],
   GRANTS_UNDECLARED: [
     "warning",
     "finds grants that its --auth-users-file does not declare[: {grants}][, and {moreCount} more in its log]",
@@ -312,7 +327,7 @@ export const MEMBER_ROWS = {
   ],
   GRANTS_MISSING: [
     "warning",
-    "finds that grants of its --auth-users-file were taken away, by hand or by a later version of the file, and does not repeat them",
+    "finds that grants of its --auth-users-file were taken away, and does not repeat them",
     "remove from the file the grants that its log names, or add them by hand",
   ],
   AUTHENTICATION_MISSING: [

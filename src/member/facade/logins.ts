@@ -102,6 +102,12 @@ export class Logins {
     return await this.#queue.run(client, choose) ?? ABANDONED;
   }
 
+  /** Whether a password has this hash, which is in base64 as `hash` returns it. Only the member itself may ask. */
+  async matches(password: string, hashed: string): Promise<boolean> {
+    const { passwords } = this.#parts.access;
+    return await this.#queue.run(OWN_CLIENT, () => passwords.verify(utf8(password), atob(hashed))) === true;
+  }
+
   /**
    * Gives a user a token for a password. Go's client does not repeat its initial login. So the login is repeated here:
    * after an election, and after any timeout if the call has a later deadline.

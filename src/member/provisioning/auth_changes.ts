@@ -50,6 +50,12 @@ export class AuthChanges {
     return result.hashed;
   }
 
+  /** Whether a password has this hash, which is in base64. */
+  matches(password: string, hashed: string): Promise<boolean> {
+    this.#beforeEach();
+    return this.#member.facade.logins.matches(password, hashed);
+  }
+
   enable(): Promise<boolean> {
     return this.#propose(RaftOperation.AUTH_ENABLE, AuthEnableRequestSchema, {});
   }

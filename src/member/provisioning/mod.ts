@@ -13,10 +13,10 @@
  *    root and its password.
  * 5. The cluster follows one version of the declarations. A member whose copy is not followed changes nothing.
  * 6. A version with a doubtful new prefix is refused whole.
- * 7. An earlier version gives access back only as an edit of the current one.
+ * 7. An earlier version or password gives access back only as an edit that a member has seen.
  *
- * Read: declarations, grants, ledger, revocations, missing_items, prefix_doubts, auth_changes, reconciler, record_role,
- * users_record, standing, provisioner.
+ * Read: declarations, grants, ledger, revocations, missing_items, prefix_doubts, auth_changes, record_role,
+ * replaced_passwords, reconciler, users_record, standing, provisioner.
  */
 
 export type { Declarations, DeclaredPermission, DeclaredRole } from "./declarations.ts";

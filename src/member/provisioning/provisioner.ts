@@ -24,8 +24,9 @@ import { missingItems } from "./missing_items.ts";
 import { prefixDoubts } from "./prefix_doubts.ts";
 import { type ProvisioningReport, Reconciler } from "./reconciler.ts";
 import { RecordRole } from "./record_role.ts";
+import { ReplacedPasswords } from "./replaced_passwords.ts";
 import { dormantPasswords, droppedGrants, type Identification, planRevocations } from "./revocations.ts";
-import { type Copy, type Standing, type Verdict, verdictOf } from "./standing.ts";
+import { type Copy, isEditOf, type Standing, standingOf } from "./standing.ts";
 import { USERS_RECORD_ROLE, UsersRecord } from "./users_record.ts";
 
 export interface ProvisionedMember extends ChangedMember {
@@ -71,8 +72,9 @@ export interface ProvisionerParts {
 }
 
 /** What a pass would do with a member's declarations. */
-export interface Plan extends Verdict {
+export interface Plan {
   readonly declared: Declarations;
+  readonly standing: Standing;
   /** The digest of the version that was current when `standing` was decided. */
   readonly basis: string | undefined;
   /** What the pass would revoke. */
@@ -90,7 +92,7 @@ export interface Review {
   readonly missing: readonly string[];
 }
 
-const NO_COPY: Copy = { digest: "", base: "", isFollowed: false, path: "" };
+const NO_COPY: Copy = { digest: "", base: "", isEdit: false, isFollowed: false, path: "" };
 const SUPERSEDED = new Error("the cluster has begun to follow another version");
 
 /**
@@ -102,6 +104,7 @@ export class Provisioner {
   readonly #changes: AuthChanges;
   readonly #reconciler: Reconciler;
   readonly #record: UsersRecord;
+  readonly #replaced: ReplacedPasswords;
   readonly #digests = new WeakMap<Items, string>();
   /** The items of this member's copy, once a pass has begun with it. */
   #items: Items | undefined;
@@ -113,8 +116,10 @@ export class Provisioner {
   constructor(parts: ProvisionerParts) {
     this.#parts = parts;
     this.#changes = new AuthChanges(parts.member, () => this.#checkPass?.());
+    const role = new RecordRole(USERS_RECORD_ROLE, this.#changes);
+    this.#record = new UsersRecord(role);
+    this.#replaced = new ReplacedPasswords(role, this.#changes);
     this.#reconciler = new Reconciler(this.#changes, parts.identification);
-    this.#record = new UsersRecord(new RecordRole(USERS_RECORD_ROLE, this.#changes));
     parts.member.ledgerExchange.serve(() => this.#reportedItems?.keys());
   }
 
@@ -192,6 +197,7 @@ export class Provisioner {
       revocations,
       failed: [],
       resetsPasswords: true,
+      replaced: undefined,
       isDue: () => true,
     });
     return report;
@@ -206,8 +212,19 @@ export class Provisioner {
     this.checkPrefixes(declared);
     const { versions } = this.#record;
     const digest = this.#digestOf(itemsOf(declared));
-    const verdict = await verdictOf(digest, this.#lastCopy, versions, () => this.#askForDigests());
-    return { ...verdict, declared, basis: versions.at(-1)?.digest, dropped: droppedGrants(this.#ledger, declared) };
+    const candidate = { digest, addsAccess: this.#addsAccess(declared), last: this.#lastCopy };
+    const standing = await standingOf(candidate, versions, () => this.#askForDigests());
+    return { declared, standing, basis: versions.at(-1)?.digest, dropped: droppedGrants(this.#ledger, declared) };
+  }
+
+  /** Returns the commands that make the cluster forget this version, so that it applies as a new one. */
+  confirmationsOf(declared: Declarations): string[] {
+    return this.#record.removalsOf(this.#digestOf(itemsOf(declared)));
+  }
+
+  /** Whether another member has compared its file with the cluster's record. After a restore, none has at first. */
+  async hasPeerCompared(): Promise<boolean> {
+    return (await this.#askForDigests()).some((digest) => digest !== undefined);
   }
 
   /**
@@ -217,7 +234,7 @@ export class Provisioner {
    */
   async apply(plan: Plan, outdated?: AbortSignal): Promise<ProvisioningReport> {
     const report: ProvisioningReport = { changes: [], problems: [] };
-    const { declared, standing, isEarlier, basis } = plan;
+    const { declared, standing, basis } = plan;
     const { local, path } = this.#parts;
     const digest = this.#digestOf(itemsOf(declared));
     try {
@@ -226,7 +243,6 @@ export class Provisioner {
       if (standing === "followed") {
         await this.#takeOver();
         if (![basis, digest].includes(this.#record.current?.digest)) throw SUPERSEDED;
-        if (isEarlier) await this.#withhold(declared);
         await this.#saveCopy(digest, standing);
         if (this.#record.current?.digest !== digest) {
           this.#checked = undefined;
@@ -272,22 +288,18 @@ export class Provisioner {
     const revocations = planRevocations(this.#auth, ledger, declared);
     const isDue = (item: Item): boolean => !ledger.applied.has(itemId(item));
     const resetsPasswords = this.#checked !== declared;
-    await this.#reconciler.run(declared, { ...report, revocations, failed, resetsPasswords, isDue });
+    const replaced = this.#replaced;
+    await this.#reconciler.run(declared, { ...report, revocations, failed, resetsPasswords, replaced, isDue });
+    await replaced.forgetDeletedUsers();
     const settled = ledgerAfter(ledger, declared, failed);
     await this.#record.save(settled);
     await local?.save(settled);
   }
 
-  /** Records as applied whatever would give access back, so that it is left out like a grant that was revoked by hand. */
-  async #withhold(declared: Declarations): Promise<void> {
-    const { ledger } = this.#record;
-    // A grant within an existing one replaces that, and the user of an OIDC person hides the person's groups.
-    const reducesAccess = (item: Item): boolean =>
-      item.kind === "permission"
-        ? isWithinRole(this.#auth, item.role, item)
-        : item.kind === "user" && this.#parts.identification.isPerson(item.user);
-    const withheld = [...itemsOf(declared)].filter(([, item]) => !reducesAccess(item));
-    await this.#record.save({ ...ledger, applied: new Map([...ledger.applied, ...withheld]) });
+  #addsAccess(declared: Declarations): boolean {
+    const { applied } = this.#ledger;
+    const isNarrower = (item: Item): boolean => item.kind === "permission" && isWithinRole(this.#auth, item.role, item);
+    return [...itemsOf(declared)].some(([id, item]) => !applied.has(id) && !isNarrower(item));
   }
 
   /** Moves what 0.11.0 has recorded into the cluster's record. */
@@ -336,8 +348,9 @@ export class Provisioner {
   async #saveCopy(digest: string, standing: Standing): Promise<void> {
     const { copies, path } = this.#parts;
     const last = this.#lastCopy;
-    const base = last?.digest === digest ? last.base : this.#record.current?.id ?? "";
-    await copies.save({ digest, base, isFollowed: standing === "followed", path });
+    const arrival = { base: this.#record.current?.id ?? "", isEdit: isEditOf(last, digest) };
+    const { base, isEdit } = last?.digest === digest ? last : arrival;
+    await copies.save({ digest, base, isEdit, isFollowed: standing === "followed", path });
   }
 
   /** What peers are told that this member has, or undefined while it does not know. */

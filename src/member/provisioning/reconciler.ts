@@ -6,6 +6,7 @@ import type { AuthChanges } from "./auth_changes.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { type Grant, rangeId, rangeText } from "./grants.ts";
 import { type Item, type PasswordItem, roleItems, userItems } from "./ledger.ts";
+import type { ReplacedPasswords } from "./replaced_passwords.ts";
 import { hasOtherAdministrator, hasPassword, type Identification, isInForce, type Revocations } from "./revocations.ts";
 
 export interface ProvisioningReport {
@@ -22,7 +23,15 @@ export interface Pass extends ProvisioningReport {
   readonly failed: Item[];
   /** Whether a password that has been applied before is set again if the user now has another. */
   readonly resetsPasswords: boolean;
+  /** Undefined for a pass that leaves the cluster's record alone, and sets any password. */
+  readonly replaced: ReplacedPasswords | undefined;
   isDue(item: Item): boolean;
+}
+
+/** A password with its hash in base64. */
+interface Hashed {
+  readonly password: string;
+  readonly hashed: string;
 }
 
 const LAST_ADMINISTRATOR =
@@ -32,9 +41,13 @@ export class Reconciler {
   readonly #changes: AuthChanges;
   readonly #identification: Identification;
   /** Caches each user's declared password with a hash known to match it, which saves a bcrypt run. */
-  #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
+  #hashes = new Map<string, Hashed>();
   /** The users in the declarations that were last applied, by name. */
   #declared = new Map<string, DeclaredUser>();
+  /** The users whose declared password has changed while this member ran, and has yet to be set. */
+  readonly #editedPasswords = new Set<string>();
+  /** The users whose declared password was not set, because it is one that has been replaced. */
+  readonly #outdatedPasswords = new Set<string>();
 
   constructor(changes: AuthChanges, identification: Identification) {
     this.#changes = changes;
@@ -49,6 +62,9 @@ export class Reconciler {
     const before = this.#declared;
     this.#declared = new Map(users.map((user) => [user.name, user]));
     this.#hashes = new Map([...this.#hashes].filter(([name]) => this.#declared.has(name)));
+    for (const { name, password } of users) {
+      if (before.has(name) && before.get(name)!.password !== password) this.#editedPasswords.add(name);
+    }
     for (const item of pass.revocations.passwords) {
       if (!this.#isLastPassword(item)) await this.#revokePassword(item, pass);
     }
@@ -166,7 +182,9 @@ export class Reconciler {
    * A user without a password gets an empty hash, which matches no password, rather than etcd's `no_password` option:
    * that option can never be changed, and root cannot be deleted and added again.
    */
-  async #applyAccount({ name, password }: DeclaredUser, { changes, resetsPasswords, isDue }: Pass): Promise<void> {
+  async #applyAccount({ name, password }: DeclaredUser, pass: Pass): Promise<void> {
+    const { changes, isDue } = pass;
+    const resetsPasswords = this.#outdatedPasswords.delete(name) || pass.resetsPasswords;
     const storedHash = (): string => this.#storedHash(name);
     const before = storedHash();
     // A password that a member with newer declarations has revoked stays revoked. Root's is never revoked.
@@ -181,9 +199,29 @@ export class Reconciler {
     if (password === undefined) return;
     // Hash again if another member has set a password meanwhile: it is most likely the same one with another salt.
     if (storedHash() !== before) hashedPassword = await this.#hash(name, password);
-    if (hashedPassword === storedHash()) return;
-    await this.#changes.changePassword(name, hashedPassword);
-    changes.push(`changed the password of user ${name}`);
+    if (hashedPassword !== storedHash() && await this.#mayReplace(name, { password, hashed: hashedPassword }, pass)) {
+      await this.#changes.changePassword(name, hashedPassword);
+      changes.push(`changed the password of user ${name}`);
+    }
+    this.#editedPasswords.delete(name);
+  }
+
+  /** Refuses a password that was replaced, unless this member saw it arrive. Otherwise it records the stored one. */
+  async #mayReplace(name: string, { password, hashed }: Hashed, { replaced, problems }: Pass): Promise<boolean> {
+    const stored = this.#storedHash(name);
+    if (replaced === undefined || stored === "") return true;
+    // The same password gets a new hash if --bcrypt-cost has changed.
+    if (costOf(hashed) !== costOf(stored) && await this.#changes.matches(password, stored)) return true;
+    if (!this.#editedPasswords.has(name) && await replaced.has(name, password)) {
+      problems.push(
+        `user ${name} keeps its password, because its password-file has an earlier one: update that file. ` +
+          "If it is meant, set it with `user passwd`",
+      );
+      this.#outdatedPasswords.add(name);
+      return false;
+    }
+    await replaced.add(name, stored);
+    return true;
   }
 
   async #applyGrants({ name, roles }: DeclaredUser, { changes, problems, failed, isDue }: Pass): Promise<void> {
@@ -213,6 +251,10 @@ export class Reconciler {
     this.#hashes.set(name, { password, hashed });
     return hashed;
   }
+}
+
+function costOf(hashed: string): string {
+  return atob(hashed).split("$")[2];
 }
 
 function isSame({ password, roles }: DeclaredUser, other: DeclaredUser | undefined): boolean {

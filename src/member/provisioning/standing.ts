@@ -12,45 +12,56 @@ export interface Copy {
   readonly digest: string;
   /** The ID of the version that was current when the member got this copy, or "" if that is not known. */
   readonly base: string;
+  /** This copy has replaced another on this member. */
+  readonly isEdit: boolean;
   /** The member may have stopped before it made this copy the current version, and must then continue. */
   readonly isFollowed: boolean;
   /** This is "" if the member has last run without a file. */
   readonly path: string;
 }
 
-/** A copy is "undecided" while that depends on a member that has not said what it has. */
-export type Standing = "followed" | "differing" | "undecided";
+/**
+ * Only a copy that is "followed" applies, and it applies whole. The others change nothing:
+ *
+ *   differing   Another member has another copy, as while an edit spreads.
+ *   disputed    This is a new edit, but of another version than the current one, and another member has another copy.
+ *   earlier     All members have this earlier version, but none saw it arrive, and it would give access back.
+ *   undecided   A member that has not said what it has decides this.
+ */
+export type Standing = "followed" | "differing" | "disputed" | "earlier" | "undecided";
 
-export interface Verdict {
-  readonly standing: Standing;
-  /**
-   * The copy is followed, but is an earlier version that did not arrive as an edit of the current one. It may be outdated
-   * or meant, so it revokes what it lacks, and gives nothing back.
-   */
-  readonly isEarlier: boolean;
+export interface Candidate {
+  readonly digest: string;
+  /** Whether the copy declares any access that the cluster's record lacks. */
+  readonly addsAccess: boolean;
+  readonly last: Copy | undefined;
 }
 
 /** Resolves to the digest of each other member that may have a file, or to undefined for one that does not say. */
 export type AskPeers = () => Promise<(string | undefined)[]>;
 
-export async function verdictOf(
-  digest: string,
-  last: Copy | undefined,
+export async function standingOf(
+  { digest, addsAccess, last }: Candidate,
   versions: readonly Version[],
   askPeers: AskPeers,
-): Promise<Verdict> {
+): Promise<Standing> {
   const current = versions.at(-1);
-  const isContinued = last?.isFollowed && last.base === current?.id;
-  if (current === undefined || current.digest === digest || current.digest === last?.digest || isContinued) {
-    return { standing: "followed", isEarlier: false };
-  }
+  if (current === undefined || current.digest === digest || current.digest === last?.digest) return "followed";
+  const isOfCurrent = last?.base === current.id;
+  if (last?.isFollowed && isOfCurrent) return "followed";
+  const isListed = versions.some((version) => version.digest === digest);
+  const hasJustChanged = isEditOf(last, digest);
+  const isEdit = hasJustChanged || (last?.isEdit === true && isOfCurrent);
   const others = await askPeers();
   if (others.some((other) => other !== undefined && other !== digest)) {
-    return { standing: "differing", isEarlier: false };
+    return isEdit && !isListed ? "disputed" : "differing";
   }
-  const isEarlier = versions.some((version) => version.digest === digest);
   // A member that is down must not keep a new edit from revoking. An earlier version may only have arrived late.
-  const isNewEdit = !isEarlier && Boolean(last?.digest) && last?.digest !== digest;
-  if (others.includes(undefined) && !isNewEdit) return { standing: "undecided", isEarlier: false };
-  return { standing: "followed", isEarlier };
+  if (others.includes(undefined)) return hasJustChanged && !isListed ? "followed" : "undecided";
+  return isListed && addsAccess && !isEdit ? "earlier" : "followed";
+}
+
+/** Whether a copy with this digest replaces another one. */
+export function isEditOf(last: Copy | undefined, digest: string): boolean {
+  return last !== undefined && last.digest !== "" && last.digest !== digest;
 }

@@ -75,10 +75,17 @@ export class UsersRecord {
     return this.versions.at(-1);
   }
 
-  /** Makes a version the current one, and forgets the oldest ones. */
+  /** Makes a version the current one. It forgets the oldest ones, and the earlier times at which this one applied. */
   async addVersion(digest: string, path: string): Promise<void> {
+    const repeated = this.versions.filter((version) => version.digest === digest);
     await this.#role.add(`version ${(this.current?.sequence ?? 0) + 1} ${digest} ${path}`);
-    for (const old of this.versions.slice(0, -VERSIONS_MAX)) await this.#role.remove(`version ${old.id} ${old.path}`);
+    for (const old of repeated) await this.#role.remove(textOf(old));
+    for (const old of this.versions.slice(0, -VERSIONS_MAX)) await this.#role.remove(textOf(old));
+  }
+
+  /** Returns the commands, without the program's name, with which an administrator removes a version. */
+  removalsOf(digest: string): string[] {
+    return this.versions.filter((version) => version.digest === digest).map((one) => this.#role.removalOf(textOf(one)));
   }
 
   /** Replaces the ledger. New batches precede the removal of old ones, so that an interruption loses no item. */
@@ -102,6 +109,10 @@ export class UsersRecord {
       return part === undefined ? [] : { text, part, ids };
     });
   }
+}
+
+function textOf({ id, path }: Version): string {
+  return `version ${id} ${path}`;
 }
 
 function batchTexts(part: keyof Ledger, ids: readonly string[]): string[] {

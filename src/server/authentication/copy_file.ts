@@ -9,10 +9,10 @@ import type { Copy, CopyStore } from "../../member/mod.ts";
 /** Rejects with DiskError, as does `save`. A member with a damaged file counts as a new one. */
 export async function openCopyFile(disk: Disk, filePath: string): Promise<CopyStore> {
   const bytes = await readSmallFile(disk, filePath);
-  const { digest, base, isFollowed, path } = (bytes && parseObject(utf8Text(bytes))) ?? {};
+  const { digest, base, isEdit, isFollowed, path } = (bytes && parseObject(utf8Text(bytes))) ?? {};
   const isValid = typeof digest === "string" && typeof base === "string" && typeof path === "string";
   const store = {
-    last: isValid ? { digest, base, isFollowed: isFollowed === true, path } : undefined,
+    last: isValid ? { digest, base, isEdit: isEdit === true, isFollowed: isFollowed === true, path } : undefined,
     async save(copy: Copy): Promise<void> {
       if (store.last !== undefined && textOf(copy) === textOf(store.last)) return;
       await writeAtomically(disk, filePath, `${filePath}.tmp`, utf8(textOf(copy)));
@@ -22,6 +22,6 @@ export async function openCopyFile(disk: Disk, filePath: string): Promise<CopySt
   return store;
 }
 
-function textOf({ digest, base, isFollowed, path }: Copy): string {
-  return `${JSON.stringify({ digest, base, isFollowed, path })}\n`;
+function textOf({ digest, base, isEdit, isFollowed, path }: Copy): string {
+  return `${JSON.stringify({ digest, base, isEdit, isFollowed, path })}\n`;
 }

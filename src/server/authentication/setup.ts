@@ -9,10 +9,10 @@ import type { Logger } from "../../io/log.ts";
 import {
   COPY_PATH,
   type Declarations,
-  type Item,
   LEDGER_PATH,
   type LocalLedger,
   type Member,
+  type Plan,
   type Protection,
   Provisioner,
   type ProvisioningReport,
@@ -33,17 +33,15 @@ const POLL_MS = 1000;
 const REVOCATION_DELAY_MS = 10_000;
 /** A member whose copy is not followed asks its peers again after this time. */
 const COMPARISON_INTERVAL_MS = 3000;
-/** A new or restored member waits this long for its first pass to begin, so that a faulty file does not keep it down. */
+/** A new or restored member waits this long for its first pass to begin, so that a silent peer does not keep it down. */
 const FIRST_PASS_WAIT_MS = 3 * REVOCATION_DELAY_MS;
 const RETRY_MS = 100;
 const WARNING_INTERVAL_MS = 30_000;
 
-const RESCUE_NOTICE = "the file only rescues an administrator, so it revokes nothing. Remove it once you can log in. " +
-  'To revoke all that it lacks, add "roles: []"';
-
 interface Passed {
   readonly declared: Declarations;
   readonly recorded: object;
+  readonly authRevision: number;
   /** When another pass is due although nothing has changed on this member. */
   readonly untilMs: number;
 }
@@ -70,6 +68,8 @@ export class AuthenticationSetup {
   /** What the last complete pass began with. Another one is due once any of that has changed. */
   #passed: Passed | undefined;
   #standing: Standing | undefined;
+  /** Says why the last pass has not applied the file, or has applied it only as a rescue. */
+  #obstacle: Condition | undefined;
   /** Aborts the current attempt to apply the users file, when the file changes or cannot be read. */
   #pass: AbortController | undefined;
   /** The current error message of each stage, or "" if the stage last succeeded. */
@@ -162,14 +162,18 @@ export class AuthenticationSetup {
     const isMissing = isOpenByMistake && provisioner?.wasEverEnabled === false;
     return [
       ...isMissing ? [condition("AUTHENTICATION_MISSING", { reason: this.#whyDisabled(provisioner) })] : [],
-      ...this.#passed && this.#standing !== "followed" ? [condition("USERS_FILE_DIFFERS", {})] : [],
+      ...this.#passed && this.#obstacle ? [this.#obstacle] : [],
       ...this.#review.conditions,
     ];
   }
 
   /** Whether the users file, or a part of it, currently cannot be applied. Undefined without such a file. */
   get isFileFailing(): boolean | undefined {
-    return this.#file && (this.#errors.read !== "" || this.#errors.apply !== "" || this.#problems.length > 0);
+    return this.#file && (this.#hasError || this.#problems.length > 0 || this.#obstacle?.effect === "lapse");
+  }
+
+  get #hasError(): boolean {
+    return this.#errors.read !== "" || this.#errors.apply !== "";
   }
 
   /** Whether `--secret-file` is set, in which case root is identified by a certificate. */
@@ -239,18 +243,29 @@ export class AuthenticationSetup {
     }
   }
 
-  /** Starts to poll, and resolves after one whole pass, because restored data may give more than the file does. */
+  /**
+   * Starts to poll, and resolves after one whole pass, because restored data may give more than the file does. A faulty
+   * file therefore keeps a restored cluster from serving, but not a member that joins others which have a file.
+   */
   async #passBeforeServing(file: UsersFile, provisioner: Provisioner): Promise<void> {
     const { tasks, log } = this.#parts;
     const deadlineMs = tasks.monotonicMs() + FIRST_PASS_WAIT_MS;
     await this.#poll(file, provisioner);
-    const mustWait = (): boolean => {
-      const isSettled = this.#standing === "differing" || (this.#standing === "followed" && this.#passed !== undefined);
-      const isOverdue = tasks.monotonicMs() >= deadlineMs && this.#pass === undefined;
-      return !isSettled && !isOverdue && this.#lastRead !== undefined;
+    const mayServe = async (): Promise<boolean> => {
+      if (this.#hasError) return await provisioner.hasPeerCompared();
+      if (this.#standing !== "undecided" && this.#passed !== undefined) return true;
+      return tasks.monotonicMs() >= deadlineMs && this.#standing === "undecided";
     };
-    if (mustWait()) log.info("comparing the grants with --auth-users-file before serving clients");
-    while (mustWait()) {
+    log.info("comparing the grants with --auth-users-file before serving clients");
+    let warningDueMs = tasks.monotonicMs() + 2 * POLL_MS;
+    while (!await mayServe()) {
+      if (this.#hasError && tasks.monotonicMs() >= warningDueMs) {
+        warningDueMs = tasks.monotonicMs() + WARNING_INTERVAL_MS;
+        log.warn("serving no clients until --auth-users-file applies, because restored data may grant more", {
+          reason: this.#errors.read || this.#errors.apply,
+          remedy: "correct the file, or start without that flag",
+        });
+      }
       tasks.throwIfStopped();
       await tasks.sleep(POLL_MS / 2);
     }
@@ -282,28 +297,30 @@ export class AuthenticationSetup {
 
   async #applyIfDue(declared: FileDeclarations, unchangedMs: number, provisioner: Provisioner): Promise<void> {
     const { tasks } = this.#parts;
-    const { recorded } = provisioner;
+    const { recorded, authRevision } = provisioner;
     const last = this.#passed;
-    if (last?.declared === declared && last.recorded === recorded && tasks.monotonicMs() < last.untilMs) return;
+    // A command may have removed the cause of a problem.
+    const mayBeSolved = this.#problems.length > 0 && last?.authRevision !== authRevision;
+    const isSame = last?.declared === declared && last.recorded === recorded && !mayBeSolved;
+    if (isSame && tasks.monotonicMs() < last.untilMs) return;
     const { signal } = this.#pass = new AbortController();
     try {
       const plan = await provisioner.prepare(declared);
       const isFollowed = plan.standing === "followed";
       if (provisioner.isAtOtherPath && hasOnlyAdministrator(declared) && (plan.dropped.length > 0 || !isFollowed)) {
-        if (last?.declared !== declared) {
-          const { changes, problems } = await provisioner.grantUnrecorded(declared);
-          this.#report({ changes, problems: [...problems, RESCUE_NOTICE] });
-        }
+        if (last?.declared !== declared) this.#report(await provisioner.grantUnrecorded(declared));
         this.#standing = "followed";
-        this.#passed = { declared, recorded, untilMs: Infinity };
+        this.#obstruct(condition("USERS_FILE_RESCUES", {}));
+        this.#passed = { declared, recorded, authRevision, untilMs: Infinity };
       } else {
         // An earlier pass with another standing says nothing of this one.
         if (this.#standing !== plan.standing) this.#passed = undefined;
         this.#standing = plan.standing;
-        if (this.#isSavedWhole(declared, plan.dropped, unchangedMs)) {
+        if (this.#isSavedWhole(declared, plan, unchangedMs)) {
+          this.#obstruct(obstacleOf(plan, provisioner));
           this.#report(await provisioner.apply(plan, signal));
           const untilMs = isFollowed ? Infinity : tasks.monotonicMs() + COMPARISON_INTERVAL_MS;
-          if (!signal.aborted) this.#passed = { declared, recorded, untilMs };
+          if (!signal.aborted) this.#passed = { declared, recorded, authRevision, untilMs };
         }
       }
       this.#errors.apply = "";
@@ -314,7 +331,7 @@ export class AuthenticationSetup {
   }
 
   /** Whether the file can be trusted to mean its revocations. Throws if it has lost a whole list. */
-  #isSavedWhole({ absentLists }: FileDeclarations, dropped: readonly Item[], unchangedMs: number): boolean {
+  #isSavedWhole({ absentLists }: FileDeclarations, { standing, dropped }: Plan, unchangedMs: number): boolean {
     const shortened = new Set(dropped.map(({ kind }) => kind === "permission" ? "roles" : "users"));
     const lost = absentLists.filter((name) => shortened.has(name));
     if (lost.length > 0) {
@@ -325,7 +342,14 @@ export class AuthenticationSetup {
           `To revoke all that they were granted, write ${lost.map((name) => `"${name}: []"`).join(" and ")}`,
       );
     }
-    return dropped.length === 0 || unchangedMs >= REVOCATION_DELAY_MS;
+    return dropped.length === 0 || standing !== "followed" || unchangedMs >= REVOCATION_DELAY_MS;
+  }
+
+  #obstruct(obstacle: Condition | undefined): void {
+    if (obstacle !== undefined && obstacle.code !== this.#obstacle?.code) {
+      this.#parts.log.warn(`this member ${obstacle.text}`, { remedy: obstacle.remedy });
+    }
+    this.#obstacle = obstacle;
   }
 
   #fail(stage: "read" | "apply", error: Error): void {
@@ -343,6 +367,16 @@ export class AuthenticationSetup {
     if (isNew) log.error("cannot apply a part of --auth-users-file", { problems });
     this.#problems = problems;
   }
+}
+
+/** A copy that is merely behind, or on a new machine, only warns: status must pass while an edit spreads. */
+function obstacleOf({ declared, standing, dropped }: Plan, provisioner: Provisioner): Condition | undefined {
+  if (standing === "followed") return undefined;
+  if (standing === "earlier") {
+    const commands = provisioner.confirmationsOf(declared).map((command) => `\`${command}\``);
+    return condition("USERS_FILE_EARLIER", { commands });
+  }
+  return condition(standing === "disputed" && dropped.length > 0 ? "USERS_FILE_DISPUTED" : "USERS_FILE_DIFFERS", {});
 }
 
 /** Whether the file has no roles, and declares only one administrator with a password, as a rescue file does. */

@@ -261,7 +261,7 @@ test("a copy that has missed an edit gives nothing back, until it is edited", as
   first.remove();
   await server.clock.advance(SETTLED_MS);
   await second.restart();
-  expect([keysOf(server), second.codes]).toEqual([["a"], ["GRANTS_MISSING"]]);
+  expect([keysOf(server), second.codes]).toEqual([["a"], ["USERS_FILE_EARLIER"]]);
   await second.edit(annWith("c"));
   expect([keysOf(server), second.codes]).toEqual([["c"], []]);
 });
@@ -306,15 +306,22 @@ test("a file that was edited on a new disk of 0.11.0 is followed after a second 
   expect(keysOf(server)).not.toContain("a");
 });
 
-test.each(["", "users: ["])(
-  "a restored member with the half-saved file %j serves, and revokes nothing",
-  async (text) => {
-    const [server, lost] = await startWith(annWith("a", "b"));
-    lost.remove();
-    await newMember(server, "restored", text).restart();
-    expect(keysOf(server)).toEqual(["a", "b"]);
-  },
-);
+test.each(["", "users: ["])("a restored member with the faulty file %j serves once that is corrected", async (text) => {
+  const [server, lost] = await startWith(annWith("a", "b"));
+  lost.remove();
+  const restored = newMember(server, "restored", text);
+  const startMs = server.clock.monotonicMs();
+  server.clock.after(60_000, () => restored.write(annWith("a")));
+  await restored.begin();
+  expect([keysOf(server), server.clock.monotonicMs() - startMs > 60_000]).toEqual([["a"], true]);
+  expect(restored.log.with("serving no clients")).not.toBeEmpty();
+});
+
+test.each(["", "users: ["])("a member that joins with the faulty file %j serves, and revokes nothing", async (text) => {
+  const [server] = await startWith(annWith("a", "b"));
+  await newMember(server, "second", text).restart();
+  expect(keysOf(server)).toEqual(["a", "b"]);
+});
 
 test("neither a restart nor a join waits for the delay of a revocation", async () => {
   const [server, first] = await startWith(annWith("a", "b"));
@@ -325,18 +332,41 @@ test("neither a restart nor a join waits for the delay of a revocation", async (
   expect(server.clock.monotonicMs() - startMs).toBeLessThan(2000);
 });
 
-test("an earlier version that all members have gives access back only as an edit of the current one", async () => {
+test("an earlier version that would give access back changes nothing, until the printed command confirms it", async () => {
   const [server, first] = await startWith(annWith("a", "b"));
-  await Copy.start(server, "second", annWith("a", "b"));
   await first.edit(annWith("a", "c"));
   first.remove();
-  const third = await Copy.start(server, "third", annWith("a", "b"));
+  const second = await Copy.start(server, "second", annWith("a", "b"));
+  const [{ code, effect, remedy }] = second.setup.conditions;
+  expect([keysOf(server), code, effect]).toEqual([["a", "c"], "USERS_FILE_EARLIER", "lapse"]);
+  const [, role, key] = /`role revoke-permission (\S+) '(.*)'`/.exec(remedy!)!;
+  await server.call(Auth.method.roleRevokePermission, { role, key: utf8(key) }, await logIn(server, "root", "secret"));
   await server.clock.advance(SETTLED_MS);
-  expect([keysOf(server), third.codes]).toEqual([["a"], ["GRANTS_MISSING"]]);
-  await third.edit(annWith("a", "c"));
-  expect(keysOf(server)).toEqual(["a", "c"]);
-  await third.edit(annWith("a", "b"));
-  expect([keysOf(server), third.codes]).toEqual([["a", "b"], []]);
+  expect([keysOf(server), second.codes]).toEqual([["a", "b"], []]);
+});
+
+test("an earlier version applies once it has been edited onto every member", async () => {
+  const [server, first] = await startWith(annWith("a"));
+  for (const key of ["b", "c"]) await first.edit(annWith(key));
+  const second = await Copy.start(server, "second", annWith("b"));
+  const third = await Copy.start(server, "third", annWith("b"));
+  first.remove();
+  await second.edit(annWith("a"));
+  expect(keysOf(server)).toEqual(["c"]);
+  await third.edit(annWith("a"));
+  expect([keysOf(server), second.codes, third.codes]).toEqual([["a"], [], []]);
+});
+
+test("an edit whose revocation another member's copy holds up fails status, until all have the same file", async () => {
+  const [server, first] = await startWith(annWith("a", "b"));
+  const second = await Copy.start(server, "second", annWith("a", "b"));
+  await first.edit(annWith("a", "b", "hotfix"));
+  expect(second.setup.conditions).toMatchObject([{ code: "USERS_FILE_DIFFERS", severity: "warning" }]);
+  await second.edit(annWith("a"));
+  await second.restart();
+  expect(second.setup.conditions).toMatchObject([{ code: "USERS_FILE_DISPUTED", effect: "lapse" }]);
+  await first.edit(annWith("a"), 2 * SETTLED_MS);
+  expect([keysOf(server), first.codes, second.codes]).toEqual([["a"], [], []]);
 });
 
 test("an edit that removes the newest user applies although it comes with a new machine", async () => {
@@ -391,7 +421,7 @@ test("members that get different edits at once end with one of them, whole", asy
   first.write(annWith("a", "b", "c"));
   await second.edit(annWith("a", "d", "e"), 2 * SETTLED_MS);
   const [winner, loser] = first.codes.length === 0 ? [["a", "b", "c"], second] : [["a", "d", "e"], first];
-  expect([keysOf(server), loser.codes]).toEqual([winner, ["USERS_FILE_DIFFERS"]]);
+  expect([keysOf(server), loser.codes]).toEqual([winner, ["USERS_FILE_DISPUTED"]]);
 });
 
 test("the record depends neither on the file's path nor on the member's disk", async () => {
@@ -436,7 +466,7 @@ test.each(["root", "admin"])("a rescue file for %s revokes nothing, and is not r
   writeFileSync(join(directory, "rescue"), JSON.stringify({ users }));
   await copy.restart({ authUsersFile: join(directory, "rescue") });
   await server.call(Auth.method.userList, {}, await logIn(server, name, "new"));
-  expect([keysOf(server), copy.setup.isFileFailing]).toEqual([["a"], true]);
+  expect([keysOf(server), copy.codes]).toEqual([["a"], ["USERS_FILE_RESCUES"]]);
   copy.write(annWith("b"));
   await copy.restart();
   expect([keysOf(server), server.member.keyspace.auth.hasRole(name, "root")]).toEqual([["b"], true]);
@@ -671,8 +701,7 @@ test("a removed user who is declared again without a password loses it", async (
 
 test("a member whose file has not changed does not set a rotated password back", async () => {
   const [server] = await startWith(WITH_PASSWORD);
-  writeFileSync(join(directory, "rotated"), "rotated");
-  await Copy.start(server, "new", fileOf({}, {}, [ROOT, { ...ANN, "password-file": "rotated" }]));
+  await Copy.start(server, "new", ROTATED);
   expect(await canLogIn(server, "ann")).toBe(false);
   // Any change of the record makes every member compare its copy again.
   const grant = { name: USERS_RECORD_ROLE, perm: permissionOf("r note") };
@@ -680,6 +709,40 @@ test("a member whose file has not changed does not set a rotated password back",
   const { revision } = server.member.keyspace.auth;
   await server.clock.advance(SETTLED_MS);
   expect([await canLogIn(server, "ann"), server.member.keyspace.auth.revision]).toEqual([false, revision]);
+});
+
+const ROTATED = fileOf({}, {}, [ROOT, { ...ANN, "password-file": "rotated" }]);
+writeFileSync(join(directory, "rotated"), "rotated");
+
+test("neither a restart nor a new member sets a replaced password again, but an edit does", async () => {
+  const [server, first] = await startWith(WITH_PASSWORD);
+  const stale = await Copy.start(server, "stale", WITH_PASSWORD);
+  await first.edit(ROTATED);
+  await stale.restart();
+  const added = await Copy.start(server, "added", WITH_PASSWORD);
+  expect([await canLogIn(server, "ann"), stale.setup.isFileFailing, added.setup.isFileFailing])
+    .toEqual([false, true, true]);
+  await first.edit(WITH_PASSWORD);
+  expect([await canLogIn(server, "ann"), stale.setup.isFileFailing]).toEqual([true, false]);
+});
+
+test("a replaced password that is set by hand ends the warning, and a deleted user's hashes are forgotten", async () => {
+  const [server, copy] = await startWith(WITH_PASSWORD);
+  await copy.edit(ROTATED);
+  copy.stop();
+  copy.write(WITH_PASSWORD);
+  await copy.restart();
+  expect(copy.setup.isFileFailing).toBe(true);
+  const root = () => logIn(server, "root", "secret");
+  await server.call(Auth.method.userChangePassword, { name: "ann", password: "secret" }, await root());
+  await server.clock.advance(SETTLED_MS);
+  expect(copy.setup.isFileFailing).toBe(false);
+  const isRecorded = () =>
+    server.member.keyspace.auth.permissions(USERS_RECORD_ROLE)!.some(({ key }) => utf8Text(key).includes(" replaced "));
+  expect(isRecorded()).toBe(true);
+  await server.call(Auth.method.userDelete, { name: "ann" }, await root());
+  await copy.edit(fileOf({}, {}));
+  expect(isRecorded()).toBe(false);
 });
 
 test("a member with an older copy does not set a revoked password again", async () => {
