@@ -239,6 +239,7 @@ async function restart(
   const opened = await Wal.open(disk, {
     directory: directory.walPath,
     snapDirectory: directory.snapshots.path,
+    lacksDatabase: directory.database.state === undefined,
     segmentSize: options.walSegmentSize,
     from: snapshot,
     clock,

@@ -37,6 +37,8 @@ const ADVICE = "acknowledged writes may be missing, and the WAL was left unchang
 export interface TruncationOptions {
   /** The member's `member/snap`, which holds the mark. Without it, no mark is read or written. */
   readonly snapDirectory?: string;
+  /** The database is missing, which no crash explains. An interrupted copy may then lack the mark too. */
+  readonly lacksDatabase?: boolean;
   /** Bytes preallocated per segment. Default: 64,000,000, as etcd. */
   readonly segmentSize?: number;
 }
@@ -46,13 +48,14 @@ export async function findTruncation(
   disk: Disk,
   file: File,
   { offset, size, tornEnd }: SegmentEnd,
-  { snapDirectory, segmentSize = SEGMENT_SIZE }: TruncationOptions,
+  { snapDirectory, lacksDatabase, segmentSize = SEGMENT_SIZE }: TruncationOptions,
 ): Promise<Truncation | undefined> {
   if (size >= segmentSize) return undefined;
   const isWithinRecord = await endsWithinRecord(file, offset, size);
   if (size > offset && !isWithinRecord) return undefined;
   const isTorn = isWithinRecord && tornEnd !== undefined;
-  const isCertain = await hasPreallocationMark(disk, snapDirectory) || (isTorn && size % SECTOR_SIZE !== 0);
+  const isCertain = lacksDatabase || await hasPreallocationMark(disk, snapDirectory) ||
+    (isTorn && size % SECTOR_SIZE !== 0);
   // etcd leaves a segment short when it repairs it, and keeps a copy with this name.
   if (!isCertain && (!isTorn || await disk.stat(`${file.path}.broken`) !== undefined)) return undefined;
   const found = `the segment ${isCertain ? "was" : "seems to have been"} cut short: ` +

@@ -106,6 +106,23 @@ describe.each([["begins", BEGUN], ["joins", JOINED]] as const)("a member that %s
   });
 });
 
+test("a copy that has reached neither the database nor the end of the WAL is refused, unlike a whole WAL", async () => {
+  const disk = new SimulatedDisk({ seed: 1 });
+  const first = await start(disk, () => Promise.resolve(BEGUN));
+  await first.wal.append(undefined, [{ term: 1, index: 4, type: 0, data: new Uint8Array(2000).fill(7) }], true);
+  await close(first);
+  const [path, segment] = [...disk.contents()].find(([path]) => path.endsWith(".wal"))!;
+  const startOn = (bytes: Uint8Array) => {
+    const copy = new SimulatedDisk({ seed: 1 });
+    copy.place(path, bytes.slice());
+    return start(copy, never);
+  };
+  await expect(startOn(segment.subarray(0, 1024))).rejects.toThrow("was cut short");
+  const whole = await startOn(segment);
+  expect(whole.raft.log.lastIndex).toBe(4);
+  await close(whole);
+});
+
 test("a member whose log says how its cluster began does not ask again", async () => {
   const disk = new SimulatedDisk({ seed: 1 });
   await close(await start(disk, () => Promise.resolve(BEGUN)));
