@@ -32,6 +32,8 @@ export interface Origin {
   readonly identity?: IncarnationId | undefined;
   /** The identities of the clusters that a backup shows to be restored from the state's cluster. */
   readonly descendants?: readonly IncarnationId[];
+  /** The IDs of all timelines in a backup. */
+  readonly timelineIds?: readonly string[];
   /** The IDs of a snapshot's members, which are all that a saved snapshot records of its cluster. */
   readonly memberIds?: readonly bigint[];
   /** Releases the files that were opened to read the keys from a backup or a snapshot. */
@@ -65,6 +67,7 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
       caveat: caveatsOf(found).join("; ") || undefined,
       identity: identityOf(timeline.history),
       descendants: descendants.map(({ history }) => identityOf(history)),
+      timelineIds: ends.timelines.map(({ name }) => name.id),
       close: () => state.close(),
     };
   } finally {

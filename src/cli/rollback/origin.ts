@@ -2,7 +2,7 @@
 
 import { exactTimeText, type Target } from "../../backup/mod.ts";
 import { keyText } from "../../base/text/key_text.ts";
-import { Cluster } from "../../client/messages/mod.ts";
+import { Cluster, Inspect } from "../../client/messages/mod.ts";
 import {
   compareWithPast,
   currentRevision,
@@ -76,7 +76,7 @@ export async function originDoubt(
   name: string,
   origin: Origin,
 ): Promise<string | undefined> {
-  const { identity, descendants = [], memberIds = [], source, revision } = origin;
+  const { identity, descendants = [], memberIds = [], timelineIds, source, revision } = origin;
   const own = await currentIdentity(session.caller, prefix);
   // A restored cluster may rightly lack writes that its source has, so their histories are not compared.
   if (descendants.some((descendant) => isSameIncarnation(descendant, own))) return undefined;
@@ -91,9 +91,24 @@ export async function originDoubt(
   if (comparison.kind === "differs") {
     return foreign(`differs in ${keyText(comparison.key)} from this cluster's revision ${revision}`);
   }
-  if (comparison.kind === "agrees" || (identity !== undefined && sharesMark(identity, own))) return undefined;
-  return `Nothing confirms that ${name} is from this cluster: other clusters can have the same IDs, and revision ` +
-    `${revision} is compacted, so it cannot be compared. Check the file and --endpoints.`;
+  if (comparison.kind === "agrees") return undefined;
+  if (identity === undefined || !sharesMark(identity, own)) {
+    return `Nothing confirms that ${name} is from this cluster: other clusters can have the same IDs, and revision ` +
+      `${revision} is compacted, so it cannot be compared. Check the file and --endpoints.`;
+  }
+  // A clone of the cluster's disks has the same marks, but begins a timeline of its own.
+  const timelineId = timelineIds && await currentTimelineId(session);
+  if (!timelineId || timelineIds.includes(timelineId)) return undefined;
+  return `${name} lacks this cluster's timeline ${timelineId}, so it may be a clone's backup, and revision ${revision} ` +
+    "is compacted, so it cannot be compared. Check --from and --endpoints.";
+}
+
+/** Returns the timeline that the cluster's archiver writes, or "" if it reports none. */
+async function currentTimelineId(session: Session): Promise<string> {
+  for await (const { backup } of session.caller.stream(Inspect.overview, {}, session.deadline())) {
+    return backup?.timeline ?? "";
+  }
+  return "";
 }
 
 async function membersEvidence(session: Session, memberIds: readonly bigint[]): Promise<string | undefined> {

@@ -56,6 +56,18 @@ test("a restored cluster is rolled back from its source's backup, and a twin onl
       for (const line of ["put /a/key wrong", "compaction 4"]) await run(line);
       expect(await run(fromCopy)).toMatchObject({ code: 0, out: expect.stringContaining("1 updated") });
     });
+    // The copy is now a clone of the source, which has continued beyond it.
+    const cloned = `file://${join(directory, "cloned")}`;
+    mkdirSync(join(directory, "cloned"));
+    await withMember("copy", `--backup-to ${cloned} --backup-interval 1s`, async () => {
+      await until(async () => / to 3 /.test((await run(`backup list --from ${cloned}`)).out), "the clone has a base");
+      for (const line of ["put /a/key clone", "put /a/key wrong", "compaction 5"]) await run(line);
+      await until(async () => / to 5 /.test((await run(`backup list --from ${cloned}`)).out), "the clone is backed up");
+      await until(async () => /restorable/.test((await run("status")).out), "the member reports its backup");
+      expect(await run(rollback)).toMatchObject({ code: 1, error: expect.stringMatching(/clone's[^]*--force/) });
+      const own = await run(`rollback --prefix /a/ --from ${cloned} --to-revision 4 --yes`);
+      expect(own).toMatchObject({ code: 0, out: expect.stringContaining("1 updated") });
+    });
     await withMember("twin", "", async () => {
       // Nothing but the marks can tell this cluster from the source.
       for (const line of ["put b 1", "put b 2", "put /a/key own", "compaction 4"]) await run(line);
