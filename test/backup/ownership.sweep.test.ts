@@ -26,10 +26,10 @@ async function stored(seed: number, options = {}): Promise<BackupWorld> {
 }
 
 /** Restores the original's backup on another machine, whose archiver has the same URL. */
-async function copyOf(original: BackupWorld): Promise<BackupWorld> {
+async function copyOf(original: BackupWorld, ...flags: string[]): Promise<BackupWorld> {
   const copy = await BackupWorld.start(99);
   copy.objects = original.objects;
-  await restoreBackup(copy, original.moments.at(-1)!);
+  await restoreBackup(copy, original.moments.at(-1)!, ...flags);
   copy.startArchiver();
   return copy;
 }
@@ -47,6 +47,22 @@ test.each([0, 1])("a copy yields to an original with %d writes a second, also af
   copy.startArchiver();
   await copy.pass(2 * SILENCE_SECONDS, 1);
   expect([obstacleOf(original), obstacleOf(copy), copy.names("")]).toEqual([undefined, "BACKUP_NOT_OWNED", names]);
+  await original.expectNewest();
+  for (const { server } of [original, copy]) await server.stop();
+});
+
+test("a copy with the same cluster ID yields to an idle original whose first WAL segment is purged", async () => {
+  const original = await stored(16);
+  const segments = () => [...original.server.disk.contents().keys()].filter((path) => path.endsWith(".wal"));
+  while (segments().some((path) => path.endsWith("-0000000000000000.wal"))) await original.pass(5, 10);
+  await original.archive(true);
+  const copy = await copyOf(original, "--bump-revision=0", "--initial-cluster-token=etcd-cluster");
+  expect(copy.server.member.clusterId).toBe(original.server.member.clusterId);
+  await passTogether([copy, original], 2 * SILENCE_SECONDS, 0);
+  expect([obstacleOf(original), obstacleOf(copy), original.names("head/").length])
+    .toEqual([undefined, "BACKUP_NOT_OWNED", 1]);
+  await original.pass(3, 1);
+  await original.archive(true);
   await original.expectNewest();
   for (const { server } of [original, copy]) await server.stop();
 });

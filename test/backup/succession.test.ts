@@ -31,15 +31,17 @@ function decide(head: Head, all: TimelineSummary[], history: Incarnation, isAdop
 const OLD = incarnation("a");
 const RESTORED = incarnation("b", OLD);
 
-test("only a recovery of the owner takes the backup at once", () => {
+test("a recovered cluster waits for the owner's silence, and needs an adoption unless it has read the owner's end", () => {
   const head = { number: 2, owner: { history: RESTORED, timeline: "b", replaced: ["a"], kept: [], silenceMs: 1000 } };
   const all = [
     timeline(OLD, { role: "replaced", rank: 0, endMs: 1000 }),
     timeline(RESTORED, { role: "owner", rank: 1, endMs: 3000 }),
   ];
   const facts = { isRecovery: true, backupEnd: { timeline: "b", index: 9, ms: 2000 } };
-  expect(decide(head, all, incarnation("c", RESTORED, facts)).kind).toBe("granted");
-  expect(decide(head, all, incarnation("c", OLD, facts)).kind).toBe("refused");
+  expect(decide(head, all, incarnation("c", RESTORED, facts)).kind).toBe("refused");
+  const atEnd = { ...facts, backupEnd: { ...facts.backupEnd, ms: 3000 } };
+  expect(decide(head, all, incarnation("c", RESTORED, atEnd)).kind).toBe("after_silence");
+  expect(decide(head, all, incarnation("c", RESTORED, { isRecovery: true })).kind).toBe("refused");
   expect(decide(head, all, incarnation("c", OLD, { isRecovery: true }), true))
     .toMatchObject({ kind: "granted", kept: ["a", "b"] });
 });

@@ -338,7 +338,7 @@ export class Archiver {
   }
 
   /**
-   * Continues the cluster's newest timeline, or the head's if the newest is of another Raft log. Otherwise returns the
+   * Continues the cluster's newest timeline, or the head's if the newest may be of a copy with the same ID. Otherwise returns the
    * reason for a new timeline, or undefined if another cluster owns the archive. A member that seems to be behind the
    * timeline gets `waitMs` to confirm that it is current.
    */
@@ -354,7 +354,7 @@ export class Archiver {
     if (newest === undefined) return { cause: new Discontinuity("first", "the cluster has no timeline yet") };
     let timeline = newest;
     let found = await this.#resumeTimeline(timeline, poll, waitMs);
-    if (found instanceof Discontinuity && found.kind === "diverged") {
+    if (found instanceof Discontinuity && (found.kind === "diverged" || found.kind === "gap")) {
       const named = parseTimelineName((await this.#archive.heads.read()).owner?.timeline ?? "");
       if (named?.cluster === run.cluster && named.folder < newest.name.folder) {
         this.#abandon(newest, found);

@@ -1,10 +1,12 @@
 /** A follower's archiver watches the end of the archive, and takes over if the archive stops advancing. */
 
+import { isSameIncarnation } from "../../cluster/membership/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Archive } from "../archive.ts";
+import { parseTimelineName } from "../names.ts";
 import type { Poll } from "./observer.ts";
-import type { Timeline } from "../timeline.ts";
+import { Timeline } from "../timeline.ts";
 import { TimelineFollower } from "./timeline_follower.ts";
 
 /** A standby takes over once the next chunk or heartbeat is overdue by this much. */
@@ -79,12 +81,24 @@ export class Standby {
       await this.#follow(known);
       if (nowMs < this.#dueMs) return;
     }
-    const { timeline, uploadedCount } = await archive.newestTimeline(cluster);
+    const { timeline: newest, uploadedCount } = await archive.newestTimeline(cluster);
+    const timeline = newest && await this.#ownersOr(newest);
     if (timeline !== undefined) await this.#follow(timeline);
     if (uploadedCount !== this.#uploadedCount) this.#stillMs = this.#behindMs = Infinity;
     this.#timeline = timeline;
     this.#registeredCount = registeredCount;
     this.#uploadedCount = uploadedCount;
+  }
+
+  /** A copy with the same cluster ID may have left a newer timeline than the owner's. */
+  async #ownersOr(newest: Timeline): Promise<Timeline> {
+    const { owner } = await this.#parts.archive.heads.read();
+    const named = parseTimelineName(owner?.timeline ?? "");
+    if (named?.cluster !== newest.name.cluster || named.folder === newest.name.folder) return newest;
+    const history = (await newest.bases()).at(-1)?.origin.history;
+    return history === undefined || isSameIncarnation(history, owner!.history)
+      ? newest
+      : new Timeline(newest.parts, named);
   }
 
   async #follow(timeline: Timeline): Promise<void> {

@@ -4,10 +4,11 @@
  *   the archive, and this member's cluster                             result
  *   has no timeline                                                    takes it
  *   has a head that names this Raft log                                keeps it
- *   was recovered from the owner, and has stored nothing yet           takes it
  *   an operator has run `backup adopt`                                 takes it
- *   was restored from it, and the owner has stored nothing since       takes it, after the owner's longest silence
+ *   was made from it, and the owner has stored nothing since           takes it, after the owner's longest silence
  *   has no head, but a timeline of this Raft log that is not replaced  takes it, once a source that ran on is silent
+ *
+ * Both a restore and `recover` make a cluster from the archive, and either may be a rehearsal beside a running owner.
  *
  * Only the head waits for a silence: the archiver stores its timeline meanwhile. In any other case it writes nothing.
  * So once there is a head, a copy never displaces an original that has run beside it, not even while that original is
@@ -80,12 +81,9 @@ export function decideSuccession(head: Head, all: readonly TimelineSummary[], cl
   }
 
   const [source] = history.ancestors;
-  const isFromOwner = owner !== undefined && source !== undefined && isSameIncarnation(source, owner.history);
   const hasReadOwner = owner !== undefined && source?.backupEnd?.timeline === owner.name.folder;
   const takeover = { logId, replaced, kept: hasReadOwner ? kept : earlier };
-  const hasStored = all.some(({ name }) => name.cluster === history.clusterId);
-  const isRecovered = source?.isRecovery && isFromOwner && !hasStored;
-  if (isRecovered || isAdopting) return { kind: "granted", ...takeover };
+  if (isAdopting) return { kind: "granted", ...takeover };
 
   const isDue = isUnchanged && !isReplaced;
   return isDue ? { kind: "after_silence", awaited: [owner], ...takeover } : { kind: "refused" };

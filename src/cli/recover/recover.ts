@@ -13,6 +13,7 @@ import {
   votersOf,
 } from "../../cluster/membership/mod.ts";
 import { AUTOPILOT_RECORD_NAME } from "../../storage/data_directory.ts";
+import { shellWord } from "../../base/text/key_text.ts";
 import { truncationError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
 import {
@@ -220,6 +221,9 @@ async function recoverFrom(
   console.out(
     `${self.name} is now a single-member cluster at revision ${state.revision + bump}. ${nextStepsText(run)}`,
   );
+  if (parent.backupEnd === undefined && (flags.boolean("without-archive") || ends.timelines.length > 0)) {
+    console.out(`To replace the backup's owner, run: keelson backup adopt --data-dir ${shellWord(dataDirectory)}\n`);
+  }
   return ExitCode.SUCCESS;
 }
 
