@@ -53,11 +53,14 @@ export async function summarizeTimelines(archive: Archive, archiveHead?: Head): 
       endMs: Math.max(0, ...notes.map(([, , ms]) => ms)),
     });
   }
-  const { owner, rivals, replaced } = ownershipOf(summaries);
-  return summaries.map((one) => ({
-    ...one,
-    role: one === owner ? "owner" : rivals.includes(one) ? "rival" : replaced.includes(one) ? "replaced" : "other",
-  }));
+  const { owner, rivals, replaced, awaited } = ownershipOf(summaries);
+  const roleOf = (one: (typeof summaries)[number]): TimelineSummary["role"] => {
+    if (one === owner) return "owner";
+    if (rivals.includes(one)) return "rival";
+    if (replaced.includes(one)) return "replaced";
+    return awaited.includes(one) ? "awaited" : "other";
+  };
+  return summaries.map((one) => ({ ...one, role: roleOf(one) }));
 }
 
 /** Returns where the owner's timeline ends, unless the archive has no undisputed owner. */

@@ -31,7 +31,10 @@ export function ownTimelineOf(own: DataDisk, archived: readonly ArchivedTimeline
     timelines.at(-1);
 }
 
-/** Returns the backup's owner, or a descendant that may be the owner, if that has replaced this disk's incarnation. */
+/**
+ * Returns the backup's owner, or a descendant that may be the owner, if that has replaced this disk's incarnation. An
+ * owner that still waits to take over counts too, because it has already acknowledged writes.
+ */
 export function successorOfDisk(own: DataDisk, archived: readonly ArchivedTimeline[]): ArchivedTimeline | undefined {
   const owner = archived.find(({ role }) => role === "owner") ??
     archived.findLast((one) => one.role === "rival" && descentOf(one, own) !== undefined);
@@ -40,7 +43,7 @@ export function successorOfDisk(own: DataDisk, archived: readonly ArchivedTimeli
   // If the disk's timelines have expired, only the owner's ancestors still name it.
   const isReplaced = timeline === undefined
     ? descentOf(owner, own) !== undefined
-    : timeline.role === "replaced" && areRelated(owner, own);
+    : (timeline.role === "replaced" || timeline.role === "awaited") && areRelated(owner, own);
   return isReplaced ? owner : undefined;
 }
 

@@ -52,10 +52,11 @@ export interface Listing {
 
 export interface ArchivedTimeline extends KnownIncarnation {
   /**
-   * The "owner" has the newest state, and the backup records that it took over from the "replaced" ones. A "rival" may
-   * have the newest state too, so that an operator has to choose. Only releases up to 0.11.0 write such a timeline.
+   * The "owner" has the newest state, and the backup records that it took over from the "replaced" ones. It continues
+   * the end of the "awaited" ones, but takes over only once they have stayed silent. A "rival" may have the newest state
+   * too, so that an operator has to choose.
    */
-  readonly role: "owner" | "replaced" | "rival" | "other";
+  readonly role: "owner" | "replaced" | "awaited" | "rival" | "other";
   /** The timeline's log, which counts as committed up to the last entry that an object's name mentions. */
   readonly log: FailoverLog;
   /** The highest revision that a readable object mentions. */

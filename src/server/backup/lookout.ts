@@ -14,7 +14,7 @@ const Count = v.pipe(v.number(), v.integer(), v.minValue(0));
 /** The output of `backup list --for-parent`. */
 const TimelinesSchema = v.object({
   timelines: v.array(v.object({
-    role: v.picklist(["owner", "replaced", "rival", "other"]),
+    role: v.picklist(["owner", "replaced", "awaited", "rival", "other"]),
     history: v.custom<Incarnation>(isIncarnation),
     log: v.custom<FailoverLog>(isFailoverLog),
     revision: Count,

@@ -214,6 +214,13 @@ test.each<[string, Report, ArchivedTimeline[], string]>([
   ["a fork that has replaced it", idle("a", AHEAD), [source("replaced", AHEAD), source("owner", FORKED)], "held"],
   ["a fork, and no head", idle("a", AHEAD), [source("rival", AHEAD), source("rival", FORKED)], "continues"],
   ["a restore that has replaced it", idle("b"), [source("replaced"), timeline(RESTORED, "owner")], "held"],
+  ["a restore that waits to replace it", idle("b"), [source("awaited"), timeline(RESTORED, "owner")], "held"],
+  [
+    "a restore that waits, while it serves",
+    serving("b"),
+    [source("awaited"), timeline(RESTORED, "owner")],
+    "continues",
+  ],
   ["only that restore", idle("b"), [timeline(RESTORED, "owner")], "held"],
   ["a restore, while it serves", serving("b"), [source("replaced"), timeline(RESTORED, "owner")], "continues"],
   ["a recovery, while it serves", serving("b"), [source("replaced"), timeline(RECOVERED, "owner")], "continues"],
