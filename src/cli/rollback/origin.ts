@@ -2,7 +2,7 @@
 
 import { exactTimeText, type Target } from "../../backup/mod.ts";
 import { keyText } from "../../base/text/key_text.ts";
-import { Cluster, Inspect } from "../../client/messages/mod.ts";
+import { type Backup, Cluster, Inspect } from "../../client/messages/mod.ts";
 import {
   compareWithPast,
   currentRevision,
@@ -97,18 +97,17 @@ export async function originDoubt(
       `${revision} is compacted, so it cannot be compared. Check the file and --endpoints.`;
   }
   // A clone of the cluster's disks has the same marks, but begins a timeline of its own.
-  const timelineId = timelineIds && await currentTimelineId(session);
-  if (!timelineId || timelineIds.includes(timelineId)) return undefined;
-  return `${name} lacks this cluster's timeline ${timelineId}, so it may be a clone's backup, and revision ${revision} ` +
-    "is compacted, so it cannot be compared. Check --from and --endpoints.";
+  const backup = timelineIds && await currentBackup(session);
+  if (backup === undefined || timelineIds!.includes(backup.timeline)) return undefined;
+  const lack = backup.timeline === "" ? "this cluster reports no timeline" : `it lacks timeline ${backup.timeline}`;
+  return `${name} may be a clone's backup: ${lack}, and revision ${revision} is compacted, so it cannot be compared. ` +
+    "Check --from and --endpoints.";
 }
 
-/** Returns the timeline that the cluster's archiver writes, or "" if it reports none. */
-async function currentTimelineId(session: Session): Promise<string> {
-  for await (const { backup } of session.caller.stream(Inspect.overview, {}, session.deadline())) {
-    return backup?.timeline ?? "";
-  }
-  return "";
+/** Returns undefined unless the members have --backup-to. */
+async function currentBackup(session: Session): Promise<Backup | undefined> {
+  for await (const { backup } of session.caller.stream(Inspect.overview, {}, session.deadline())) return backup;
+  return undefined;
 }
 
 async function membersEvidence(session: Session, memberIds: readonly bigint[]): Promise<string | undefined> {
