@@ -32,7 +32,7 @@ export interface Truncation {
 
 const ADVICE = "acknowledged writes may be missing, and the WAL was left unchanged: copy the data directory again. " +
   "Otherwise remove this member, and add it again with an empty data directory. If it is the only voter, or the " +
-  "quorum is lost, `keelson recover --to-last-readable` accepts the loss";
+  "quorum is lost, `keelson recover --to-last-readable` accepts the loss, provided that member/snap/db was copied";
 
 export interface TruncationOptions {
   /** The member's `member/snap`, which holds the mark. Without it, no mark is read or written. */
