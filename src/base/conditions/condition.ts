@@ -102,7 +102,6 @@ export const isAutopilots = ({ code }: Condition): boolean => code in AUTOPILOT_
 const PRIVATE_CODES: readonly string[] = [
   "USERS_FILE_DOUBTFUL",
   "USERS_FILE_REFUSED",
-  "USERS_FILE_EARLIER",
   "GRANTS_UNDECLARED",
   "COMPACTION_DENIED",
   "SETTING_DOUBTFUL",

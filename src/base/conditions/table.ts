@@ -313,7 +313,7 @@ export const MEMBER_ROWS = {
   USERS_FILE_EARLIER: [
     "lapse",
     "has an earlier version of the --auth-users-file, which would give back revoked access, so nothing of it is in effect",
-    "give every member the current file. If this version is meant, confirm it[ with {commands}]; its log has the command",
+    "give every member the current file. If this version is meant, make it a new one: add a role of a new name, without permissions, to every copy",
   ],
   USERS_FILE_RESCUES: [
     "warning",

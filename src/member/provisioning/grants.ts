@@ -69,7 +69,7 @@ export function rangeText({ key, rangeEnd }: Permission): string {
   return rangeEnd.length === 0 ? quoted(key) : `[${quoted(key)}, ${quoted(rangeEnd)})`;
 }
 
-export function revokeCommand(role: string, { key, rangeEnd }: Permission): string {
+function revokeCommand(role: string, { key, rangeEnd }: Permission): string {
   const flag = isFromKey(rangeEnd) ? "--from-key " : equalBytes(rangeEnd, prefixEnd(key)) ? "--prefix " : "";
   const end = flag === "" && rangeEnd.length > 0 ? [rangeEnd] : [];
   // No argument can hold a zero byte, so the command takes an empty key for that one.

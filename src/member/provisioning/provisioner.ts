@@ -31,6 +31,7 @@ import { USERS_RECORD_ROLE, UsersRecord } from "./users_record.ts";
 
 export interface ProvisionedMember extends ChangedMember {
   readonly id: bigint;
+  readonly clusterId: bigint;
   readonly members: readonly { readonly id: bigint; readonly clientUrls: readonly string[] }[];
   readonly ledgerExchange: {
     serve(itemIds: () => Iterable<string> | undefined): void;
@@ -147,6 +148,12 @@ export class Provisioner {
     return this.#lastCopy === undefined && this.#record.current !== undefined;
   }
 
+  /** Whether the data is another cluster's, and no file has applied to it since. `recover` keeps the member's copy. */
+  get isRestored(): boolean {
+    const { clusterId } = this.#record;
+    return clusterId !== undefined && clusterId !== this.#parts.member.clusterId && !this.#lastCopy?.isFollowed;
+  }
+
   /** Whether the file is at another path than this member's last one, or than the cluster's if the member is new. */
   get isAtOtherPath(): boolean {
     const known = this.#lastCopy ?? this.#record.current;
@@ -212,19 +219,14 @@ export class Provisioner {
     this.checkPrefixes(declared);
     const { versions } = this.#record;
     const digest = this.#digestOf(itemsOf(declared));
-    const candidate = { digest, addsAccess: this.#addsAccess(declared), last: this.#lastCopy };
+    const candidate = {
+      digest,
+      addsAccess: this.#addsAccess(declared),
+      last: this.#lastCopy,
+      isRestored: this.isRestored,
+    };
     const standing = await standingOf(candidate, versions, () => this.#askForDigests());
     return { declared, standing, basis: versions.at(-1)?.digest, dropped: droppedGrants(this.#ledger, declared) };
-  }
-
-  /** Returns the commands that make the cluster forget this version, so that it applies as a new one. */
-  confirmationsOf(declared: Declarations): string[] {
-    return this.#record.removalsOf(this.#digestOf(itemsOf(declared)));
-  }
-
-  /** Whether another member has compared its file with the cluster's record. After a restore, none has at first. */
-  async hasPeerCompared(): Promise<boolean> {
-    return (await this.#askForDigests()).some((digest) => digest !== undefined);
   }
 
   /**
@@ -293,6 +295,7 @@ export class Provisioner {
     await replaced.forgetDeletedUsers();
     const settled = ledgerAfter(ledger, declared, failed);
     await this.#record.save(settled);
+    await this.#record.saveClusterId(this.#parts.member.clusterId);
     await local?.save(settled);
   }
 

@@ -28,12 +28,6 @@ export interface Pass extends ProvisioningReport {
   isDue(item: Item): boolean;
 }
 
-/** A password with its hash in base64. */
-interface Hashed {
-  readonly password: string;
-  readonly hashed: string;
-}
-
 const LAST_ADMINISTRATOR =
   "because no other administrator can log in: declare root, or another user with the role root, with a password-file";
 
@@ -41,11 +35,11 @@ export class Reconciler {
   readonly #changes: AuthChanges;
   readonly #identification: Identification;
   /** Caches each user's declared password with a hash known to match it, which saves a bcrypt run. */
-  #hashes = new Map<string, Hashed>();
+  #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
   /** The users in the declarations that were last applied, by name. */
   #declared = new Map<string, DeclaredUser>();
-  /** The users whose declared password has changed while this member ran, and has yet to be set. */
-  readonly #editedPasswords = new Set<string>();
+  /** The users whose declared password has changed while this member ran, and has yet to be set, with its earlier hash. */
+  readonly #editedPasswords = new Map<string, string | undefined>();
   /** The users whose declared password was not set, because it is one that has been replaced. */
   readonly #outdatedPasswords = new Set<string>();
 
@@ -63,7 +57,9 @@ export class Reconciler {
     this.#declared = new Map(users.map((user) => [user.name, user]));
     this.#hashes = new Map([...this.#hashes].filter(([name]) => this.#declared.has(name)));
     for (const { name, password } of users) {
-      if (before.has(name) && before.get(name)!.password !== password) this.#editedPasswords.add(name);
+      const earlier = before.get(name);
+      const isEdited = earlier !== undefined && earlier.password !== password && !this.#editedPasswords.has(name);
+      if (isEdited) this.#editedPasswords.set(name, this.#hashes.get(name)?.hashed);
     }
     for (const item of pass.revocations.passwords) {
       if (!this.#isLastPassword(item)) await this.#revokePassword(item, pass);
@@ -199,29 +195,32 @@ export class Reconciler {
     if (password === undefined) return;
     // Hash again if another member has set a password meanwhile: it is most likely the same one with another salt.
     if (storedHash() !== before) hashedPassword = await this.#hash(name, password);
-    if (hashedPassword !== storedHash() && await this.#mayReplace(name, { password, hashed: hashedPassword }, pass)) {
+    if (hashedPassword !== storedHash() && await this.#mayReplace(name, password, pass)) {
       await this.#changes.changePassword(name, hashedPassword);
       changes.push(`changed the password of user ${name}`);
     }
     this.#editedPasswords.delete(name);
   }
 
-  /** Refuses a password that was replaced, unless this member saw it arrive. Otherwise it records the stored one. */
-  async #mayReplace(name: string, { password, hashed }: Hashed, { replaced, problems }: Pass): Promise<boolean> {
+  /**
+   * Refuses a password that was replaced, unless this member saw it arrive. It records the stored one as replaced only if
+   * that was this member's declared password. One that was set by hand may be the newer one, which the file has yet to get.
+   */
+  async #mayReplace(name: string, password: string, { replaced, problems }: Pass): Promise<boolean> {
     const stored = this.#storedHash(name);
     if (replaced === undefined || stored === "") return true;
-    // The same password gets a new hash if --bcrypt-cost has changed.
-    if (costOf(hashed) !== costOf(stored) && await this.#changes.matches(password, stored)) return true;
-    if (!this.#editedPasswords.has(name) && await replaced.has(name, password)) {
-      problems.push(
-        `user ${name} keeps its password, because its password-file has an earlier one: update that file. ` +
-          "If it is meant, set it with `user passwd`",
-      );
-      this.#outdatedPasswords.add(name);
-      return false;
+    if (this.#editedPasswords.has(name)) {
+      if (this.#editedPasswords.get(name) === stored) await replaced.add(name, stored);
+      return true;
     }
-    await replaced.add(name, stored);
-    return true;
+    // The stored password gets a new hash if --bcrypt-cost has changed.
+    if (!await replaced.has(name, password) || await this.#changes.matches(password, stored)) return true;
+    problems.push(
+      `user ${name} keeps its password, because its password-file has an earlier one: update that file. ` +
+        "If it is meant, set it with `user passwd`",
+    );
+    this.#outdatedPasswords.add(name);
+    return false;
   }
 
   async #applyGrants({ name, roles }: DeclaredUser, { changes, problems, failed, isDue }: Pass): Promise<void> {
@@ -251,10 +250,6 @@ export class Reconciler {
     this.#hashes.set(name, { password, hashed });
     return hashed;
   }
-}
-
-function costOf(hashed: string): string {
-  return atob(hashed).split("$")[2];
 }
 
 function isSame({ password, roles }: DeclaredUser, other: DeclaredUser | undefined): boolean {

@@ -10,7 +10,6 @@
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { type Permission, PermissionType } from "../../state/auth/mod.ts";
 import type { AuthChanges } from "./auth_changes.ts";
-import { revokeCommand } from "./grants.ts";
 
 const NO_TEXTS: ReadonlySet<string> = new Set();
 
@@ -42,11 +41,6 @@ export class RecordRole {
 
   async remove(text: string): Promise<void> {
     if (this.texts.has(text)) await this.#changes.revokePermission(this.#name, this.#permissionOf(text));
-  }
-
-  /** Returns the command that removes a text, without the program's name. */
-  removalOf(text: string): string {
-    return revokeCommand(this.#name, this.#permissionOf(text));
   }
 
   #permissionOf(text: string): Permission {

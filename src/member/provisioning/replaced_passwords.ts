@@ -1,5 +1,5 @@
 /**
- * The passwords that the users file has replaced, so that a member with an outdated password file does not set one
+ * The passwords that an edit of a password file has replaced, so that a member with an outdated password file does not set one
  * again. Each is a text of the cluster's record (frozen), whose hash is the one that the user had, in base64:
  *
  *     replaced SEQUENCE HASH USER

@@ -35,13 +35,15 @@ export interface Candidate {
   /** Whether the copy declares any access that the cluster's record lacks. */
   readonly addsAccess: boolean;
   readonly last: Copy | undefined;
+  /** No file has applied since a restore, so no member that is silent can have the current one. */
+  readonly isRestored: boolean;
 }
 
 /** Resolves to the digest of each other member that may have a file, or to undefined for one that does not say. */
 export type AskPeers = () => Promise<(string | undefined)[]>;
 
 export async function standingOf(
-  { digest, addsAccess, last }: Candidate,
+  { digest, addsAccess, last, isRestored }: Candidate,
   versions: readonly Version[],
   askPeers: AskPeers,
 ): Promise<Standing> {
@@ -57,7 +59,7 @@ export async function standingOf(
     return isEdit && !isListed ? "disputed" : "differing";
   }
   // A member that is down must not keep a new edit from revoking. An earlier version may only have arrived late.
-  if (others.includes(undefined)) return hasJustChanged && !isListed ? "followed" : "undecided";
+  if (others.includes(undefined) && !isRestored) return hasJustChanged && !isListed ? "followed" : "undecided";
   return isListed && addsAccess && !isEdit ? "earlier" : "followed";
 }
 

@@ -1,8 +1,9 @@
 /**
- * The cluster's record of the users file: its ledger, and the versions that were applied. It consists of two kinds of
- * text in a `RecordRole` (frozen):
+ * The cluster's record of the users file: its ledger, and the versions that were applied. It consists of these texts in a
+ * `RecordRole` (frozen), and of those of replaced_passwords.ts:
  *
  *     version SEQUENCE DIGEST PATH                  a member has begun to apply this version, from this path
+ *     cluster ID                                    a file has last been applied whole in the cluster with this ID
  *     applied|unsettled|created                     these items are in that part of the ledger
  *     ITEM_ID
  *     ...
@@ -20,6 +21,7 @@ const BATCH_LENGTH = 32 << 10;
 /** How many versions are remembered. */
 const VERSIONS_MAX = 100;
 const VERSION = /^version ((\d+) ([0-9a-f]+)) (.*)$/s;
+const CLUSTER = /^cluster (\d+)$/;
 
 export interface Version {
   /** This differs from the ID of an earlier version with the same digest. */
@@ -75,17 +77,24 @@ export class UsersRecord {
     return this.versions.at(-1);
   }
 
-  /** Makes a version the current one. It forgets the oldest ones, and the earlier times at which this one applied. */
+  /** Makes a version the current one, and forgets the oldest ones. */
   async addVersion(digest: string, path: string): Promise<void> {
-    const repeated = this.versions.filter((version) => version.digest === digest);
     await this.#role.add(`version ${(this.current?.sequence ?? 0) + 1} ${digest} ${path}`);
-    for (const old of repeated) await this.#role.remove(textOf(old));
-    for (const old of this.versions.slice(0, -VERSIONS_MAX)) await this.#role.remove(textOf(old));
+    for (const old of this.versions.slice(0, -VERSIONS_MAX)) await this.#role.remove(`version ${old.id} ${old.path}`);
   }
 
-  /** Returns the commands, without the program's name, with which an administrator removes a version. */
-  removalsOf(digest: string): string[] {
-    return this.versions.filter((version) => version.digest === digest).map((one) => this.#role.removalOf(textOf(one)));
+  /** The ID of the cluster in which a file has last been applied whole. A restore gives the cluster another. */
+  get clusterId(): bigint | undefined {
+    return this.#clusterIds().at(0);
+  }
+
+  async saveClusterId(clusterId: bigint): Promise<void> {
+    await this.#role.add(`cluster ${clusterId}`);
+    for (const other of this.#clusterIds()) if (other !== clusterId) await this.#role.remove(`cluster ${other}`);
+  }
+
+  #clusterIds(): bigint[] {
+    return [...this.#role.texts].flatMap((text) => CLUSTER.exec(text)?.[1] ?? []).map(BigInt);
   }
 
   /** Replaces the ledger. New batches precede the removal of old ones, so that an interruption loses no item. */
@@ -109,10 +118,6 @@ export class UsersRecord {
       return part === undefined ? [] : { text, part, ids };
     });
   }
-}
-
-function textOf({ id, path }: Version): string {
-  return `version ${id} ${path}`;
 }
 
 function batchTexts(part: keyof Ledger, ids: readonly string[]): string[] {

@@ -145,8 +145,9 @@ export class AuthenticationSetup {
     }
     this.#provisioner = provisioner;
     const file = this.#file;
-    if (file !== undefined && provisioner.isNewToRecord) await this.#passBeforeServing(file, provisioner);
-    else tasks.run(() => file ? this.#poll(file, provisioner) : this.#withdraw(provisioner));
+    if (file !== undefined && (provisioner.isNewToRecord || provisioner.isRestored)) {
+      await this.#passBeforeServing(file, provisioner);
+    } else tasks.run(() => file ? this.#poll(file, provisioner) : this.#withdraw(provisioner));
   }
 
   /** Whether the member's next start would be refused if authentication were disabled. */
@@ -244,26 +245,29 @@ export class AuthenticationSetup {
   }
 
   /**
-   * Starts to poll, and resolves after one whole pass, because restored data may give more than the file does. A faulty
-   * file therefore keeps a restored cluster from serving, but not a member that joins others which have a file.
+   * Starts to poll, and resolves after one whole pass, because restored data may give more than the file does. A cluster
+   * that is known to be restored serves only once a member has applied its file. Any other member serves if it cannot.
    */
   async #passBeforeServing(file: UsersFile, provisioner: Provisioner): Promise<void> {
     const { tasks, log } = this.#parts;
     const deadlineMs = tasks.monotonicMs() + FIRST_PASS_WAIT_MS;
     await this.#poll(file, provisioner);
-    const mayServe = async (): Promise<boolean> => {
-      if (this.#hasError) return await provisioner.hasPeerCompared();
-      if (this.#standing !== "undecided" && this.#passed !== undefined) return true;
-      return tasks.monotonicMs() >= deadlineMs && this.#standing === "undecided";
+    const mayServe = (): boolean => {
+      if (provisioner.isRestored) return this.#obstacle?.code === "USERS_FILE_RESCUES";
+      if (this.#standing === "undecided") return this.#hasError || tasks.monotonicMs() >= deadlineMs;
+      return this.#hasError || this.#passed !== undefined;
     };
     log.info("comparing the grants with --auth-users-file before serving clients");
     let warningDueMs = tasks.monotonicMs() + 2 * POLL_MS;
-    while (!await mayServe()) {
-      if (this.#hasError && tasks.monotonicMs() >= warningDueMs) {
+    while (!mayServe()) {
+      const reason = this.#errors.read || this.#errors.apply || this.#obstacle?.text;
+      if (provisioner.isRestored && reason && tasks.monotonicMs() >= warningDueMs) {
         warningDueMs = tasks.monotonicMs() + WARNING_INTERVAL_MS;
-        log.warn("serving no clients until --auth-users-file applies, because restored data may grant more", {
-          reason: this.#errors.read || this.#errors.apply,
-          remedy: "correct the file, or start without that flag",
+        log.warn("serving no clients until --auth-users-file applies, because the restored data may grant more", {
+          reason,
+          remedy: `${
+            this.#obstacle?.remedy ?? "correct the file"
+          }. To serve the restored grants, start without that flag`,
         });
       }
       tasks.throwIfStopped();
@@ -317,7 +321,7 @@ export class AuthenticationSetup {
         if (this.#standing !== plan.standing) this.#passed = undefined;
         this.#standing = plan.standing;
         if (this.#isSavedWhole(declared, plan, unchangedMs)) {
-          this.#obstruct(obstacleOf(plan, provisioner));
+          this.#obstruct(obstacleOf(plan));
           this.#report(await provisioner.apply(plan, signal));
           const untilMs = isFollowed ? Infinity : tasks.monotonicMs() + COMPARISON_INTERVAL_MS;
           if (!signal.aborted) this.#passed = { declared, recorded, authRevision, untilMs };
@@ -370,12 +374,9 @@ export class AuthenticationSetup {
 }
 
 /** A copy that is merely behind, or on a new machine, only warns: status must pass while an edit spreads. */
-function obstacleOf({ declared, standing, dropped }: Plan, provisioner: Provisioner): Condition | undefined {
+function obstacleOf({ standing, dropped }: Plan): Condition | undefined {
   if (standing === "followed") return undefined;
-  if (standing === "earlier") {
-    const commands = provisioner.confirmationsOf(declared).map((command) => `\`${command}\``);
-    return condition("USERS_FILE_EARLIER", { commands });
-  }
+  if (standing === "earlier") return condition("USERS_FILE_EARLIER", {});
   return condition(standing === "disputed" && dropped.length > 0 ? "USERS_FILE_DISPUTED" : "USERS_FILE_DIFFERS", {});
 }
 

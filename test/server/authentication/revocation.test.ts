@@ -50,6 +50,8 @@ class Copy {
   readonly log = new RecordingLog();
   readonly #name: string;
   server: TestMember;
+  /** A restore gives the cluster another ID. */
+  clusterId: bigint | undefined;
   setup!: AuthenticationSetup;
   #tasks: TaskGroup | undefined;
   #itemIds: (() => Iterable<string> | undefined) | undefined;
@@ -122,7 +124,8 @@ class Copy {
 
   get #member(): Member {
     const { member } = this.server;
-    const { clusterId, keyspace, facade, impairments, conditions } = member;
+    const { keyspace, facade, impairments, conditions } = member;
+    const clusterId = this.clusterId ?? member.clusterId;
     const ledgerExchange = {
       serve: (itemIds: () => Iterable<string> | undefined) => void (this.#itemIds = itemIds),
       isConnected: (id: bigint) => id !== this.id && peerOf(id).#tasks?.isStopped === false,
@@ -283,6 +286,10 @@ function newMember(server: TestMember, name: string, text: string): Copy {
   return copy;
 }
 
+function restoredMember(server: TestMember, name: string, text: string): Copy {
+  return Object.assign(newMember(server, name, text), { clusterId: 7n });
+}
+
 test("a restored member revokes before it serves, although another has not started", async () => {
   const [server, lost] = await startWith(annWith("a", "b"));
   lost.remove();
@@ -309,12 +316,33 @@ test("a file that was edited on a new disk of 0.11.0 is followed after a second 
 test.each(["", "users: ["])("a restored member with the faulty file %j serves once that is corrected", async (text) => {
   const [server, lost] = await startWith(annWith("a", "b"));
   lost.remove();
-  const restored = newMember(server, "restored", text);
+  const restored = restoredMember(server, "restored", text);
   const startMs = server.clock.monotonicMs();
   server.clock.after(60_000, () => restored.write(annWith("a")));
   await restored.begin();
   expect([keysOf(server), server.clock.monotonicMs() - startMs > 60_000]).toEqual([["a"], true]);
   expect(restored.log.with("serving no clients")).not.toBeEmpty();
+});
+
+test("a restored member with a faulty file serves only once another has applied its own, and revoked", async () => {
+  const [server, lost] = await startWith(annWith("a", "b"));
+  lost.remove();
+  const [faulty, corrected] = ["faulty", "corrected"].map((name) => restoredMember(server, name, "users: ["));
+  server.clock.after(5000, () => corrected.write(annWith("a")));
+  const keysAtStart = await Promise.all([faulty, corrected].map((copy) => copy.begin().then(() => keysOf(server))));
+  expect(keysAtStart).toEqual([["a"], ["a"]]);
+});
+
+test("a restore across a reverted edit serves nothing until the file is confirmed, also after a restart", async () => {
+  const [server, lost] = await startWith(annWith("a"));
+  await lost.edit(annWith("b"));
+  lost.remove();
+  const restored = restoredMember(server, "restored", annWith("a"));
+  server.clock.after(40_000, () => restored.stop());
+  await expect(restored.begin()).rejects.toThrow();
+  server.clock.after(40_000, () => restored.write(fileOf({ app: ["a"], confirmed: [] }, { ann: ["app"] })));
+  await restored.begin();
+  expect([keysOf(server), restored.codes]).toEqual([["a"], []]);
 });
 
 test.each(["", "users: ["])("a member that joins with the faulty file %j serves, and revokes nothing", async (text) => {
@@ -332,16 +360,14 @@ test("neither a restart nor a join waits for the delay of a revocation", async (
   expect(server.clock.monotonicMs() - startMs).toBeLessThan(2000);
 });
 
-test("an earlier version that would give access back changes nothing, until the printed command confirms it", async () => {
+test("an earlier version that would give access back changes nothing, until it is made a new one", async () => {
   const [server, first] = await startWith(annWith("a", "b"));
   await first.edit(annWith("a", "c"));
   first.remove();
   const second = await Copy.start(server, "second", annWith("a", "b"));
-  const [{ code, effect, remedy }] = second.setup.conditions;
+  const [{ code, effect }] = second.setup.conditions;
   expect([keysOf(server), code, effect]).toEqual([["a", "c"], "USERS_FILE_EARLIER", "lapse"]);
-  const [, role, key] = /`role revoke-permission (\S+) '(.*)'`/.exec(remedy!)!;
-  await server.call(Auth.method.roleRevokePermission, { role, key: utf8(key) }, await logIn(server, "root", "secret"));
-  await server.clock.advance(SETTLED_MS);
+  await second.edit(fileOf({ app: ["a", "b"], confirmed: [] }, { ann: ["app"] }));
   expect([keysOf(server), second.codes]).toEqual([["a", "b"], []]);
 });
 
@@ -724,6 +750,17 @@ test("neither a restart nor a new member sets a replaced password again, but an 
     .toEqual([false, true, true]);
   await first.edit(WITH_PASSWORD);
   expect([await canLogIn(server, "ann"), stale.setup.isFileFailing]).toEqual([true, false]);
+});
+
+test("a password that was set by hand, and reset by a restart, is accepted once the files have it", async () => {
+  const [server, copy] = await startWith(WITH_PASSWORD);
+  const root = await logIn(server, "root", "secret");
+  await server.call(Auth.method.userChangePassword, { name: "ann", password: "rotated" }, root);
+  await copy.restart();
+  copy.stop();
+  copy.write(ROTATED);
+  await copy.restart();
+  expect([await canLogIn(server, "ann"), copy.setup.isFileFailing]).toEqual([false, false]);
 });
 
 test("a replaced password that is set by hand ends the warning, and a deleted user's hashes are forgotten", async () => {
