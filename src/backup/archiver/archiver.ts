@@ -75,6 +75,11 @@ export class Archiver {
   #isOnDuty = false;
   /** Set if another archiver is stuck. This one then stores its next chunk at once, so that the other yields. */
   #isOvertaking = false;
+  /**
+   * Set if another archiver has stored a chunk first. The leader's then stores its next one at once, because a former
+   * leader's archiver could otherwise win every race, and never yield.
+   */
+  #isOutrun = false;
   /** `ms` is the newest time that the backup can restore. `sinceMs` is when `ms` last changed (monotonic clock). */
   #restorable = { ms: 0, sinceMs: Infinity };
   #writer: Writer | undefined;
@@ -222,7 +227,10 @@ export class Archiver {
     }
     const { status, run } = this.#observer.last!;
     if (run !== writer.run) return;
-    await this.#storeLog(appliedOf(status), this.#isOvertaking ? 0 : this.#options.intervalMs);
+    const isUrgent = this.#isOvertaking || (this.#isOutrun && status.isLeader);
+    const { position } = writer.end;
+    await this.#storeLog(appliedOf(status), isUrgent ? 0 : this.#options.intervalMs);
+    if (writer.end.position.index > position.index) this.#isOutrun = false;
     if (this.#isOvertaking) await this.#storeHeartbeat(writer);
     this.#isOvertaking = false;
     await this.#check(writer);
@@ -246,6 +254,7 @@ export class Archiver {
         const writer = this.#writer;
         await this.#closeWriter();
         this.#isOvertaking = cause.kind === "stuck";
+        this.#isOutrun = cause.kind === "shared";
         if (writer !== undefined && cause.kind !== "shared" && cause.kind !== "stuck") {
           this.#abandon(writer.end.timeline, cause);
         }

@@ -148,6 +148,28 @@ test("leaders may change at any moment, and two may think that they lead", async
   await server.stop();
 });
 
+test.each([10, 11, 12, 13])(
+  "a former leader's archiver yields after second %d, although it comes first",
+  async (at) => {
+    const world = await BackupWorld.start(6);
+    const { server } = world;
+    let leader = 0;
+    const archivers = [0, 1].map((i) =>
+      world.makeArchiver({ source: world.source(() => leader === i), workDirectory: `data/backup${i}` })
+    );
+    for (let second = 0; second < 30; second++) {
+      if (second === at) leader = 1;
+      await server.clock.advance(1000);
+      await world.writeMany(1);
+      for (const archiver of archivers) await server.clock.run(archiver.round());
+    }
+    expect(archivers.map(({ statistics }) => statistics.isOnDuty)).toEqual([false, true]);
+    await server.clock.run(archivers[1].finish());
+    await expectNoGap(world);
+    await server.stop();
+  },
+);
+
 test("an archiver beside a follower works only where no leader has one", async () => {
   const world = await BackupWorld.start(5);
   const { server } = world;
