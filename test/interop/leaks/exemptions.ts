@@ -25,8 +25,8 @@ const NOISE = [
   ...["findings", "summary", "is_healthy"].map((name) => `OverviewResponse.${name}`),
 ];
 
-/** The length follows from the body, which is compared without its exempt fields. */
-export const EXEMPT_HEADERS: ReadonlySet<string> = new Set(["date", "content-length"]);
+/** The length follows from the body, which is compared without its exempt fields. Only a long body is compressed. */
+export const EXEMPT_HEADERS: ReadonlySet<string> = new Set(["date", "content-length", "content-encoding"]);
 
 /** A heartbeat is sent by the clock, so only a slow call gets one. */
 export function isHeartbeat(message: Message): boolean {

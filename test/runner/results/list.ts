@@ -36,7 +36,9 @@ function stateOf(job: Job, sources: string): string {
   if (result !== undefined) return `${result.verdict === "passed" ? "passed " : "FAILED "} ${whenOf(result)}`;
   const state = TIERS[job.tier].mustPass ? "MISSING" : "not run";
   const last = job.runs.at(-1);
-  return last === undefined ? state : `${state} (${last.verdict} on other sources ${whenOf(last)})`;
+  if (last === undefined) return state;
+  const reason = last.sources === sources ? "with uncommitted changes" : "on other sources";
+  return `${state} (${last.verdict} ${reason} ${whenOf(last)})`;
 }
 
 function whenOf({ commit, id }: Run): string {

@@ -25,6 +25,10 @@ test("a release needs a pass of each nightly and release job on its own sources"
   });
 });
 
+test("a pass in a checkout with changes does not count", () => {
+  expect(isReleasable(job("nightly", { ...run("passed", "new"), commit: "1a2b3c4+" }))).toBe(false);
+});
+
 test("a search or a report need not run, and a report may fail", () => {
   expect(isReleasable(job("search"), job("report"), job("report", run("failed", "new")))).toBe(true);
 });

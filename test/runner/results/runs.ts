@@ -50,9 +50,9 @@ export function outdatedRunsOf({ tier, runs }: Job, sources: string): Run[] {
   return runs.filter((run) => run.sources !== sources && (run.verdict === "passed" || !TIERS[tier].mayBeUnsafe));
 }
 
-/** The last run on these sources decides the job's state. */
+/** The last run on these sources decides the job's state. A pass with uncommitted changes may have tested less. */
 export function resultOf({ runs }: Job, sources: string): Run | undefined {
-  return runs.findLast((run) => run.sources === sources);
+  return runs.findLast((run) => run.sources === sources && !(run.verdict === "passed" && run.commit.endsWith("+")));
 }
 
 /** The jobs that a release needs, and that have not passed on these sources. */

@@ -29,8 +29,10 @@ test("jobs run conclusively, and a release needs their passes and the explanatio
   for (const tier of Object.keys(TIERS)) writeFileSync(join(root, ".ci", tier), JOB);
   symlinkSync(resolve("node_modules"), join(root, "node_modules"));
   mkdirSync(join(root, "src"));
+  writeFileSync(join(root, ".gitignore"), "node_modules\n.cache\n");
   await git("init");
-  await git("commit", "--allow-empty", "--message", "start");
+  await git("add", "--all");
+  await git("commit", "--message", "start");
 
   writeFileSync(join(root, "src/fault"), "");
   expect((await script("nightly")).code).toBe(1);

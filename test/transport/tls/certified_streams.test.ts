@@ -1,0 +1,55 @@
+import { afterEach, beforeEach, expect, jest, test } from "bun:test";
+import { silentLogger } from "../../../src/io/log.ts";
+import type { ByteStream } from "../../../src/io/net.ts";
+import { CertifiedStreams, TRUST_LOOK_MS } from "../../../src/transport/tls/certified_streams.ts";
+import { readCertificate } from "../../../src/transport/tls/mod.ts";
+import { Authority, derOf } from "../../harness/certificates.ts";
+
+const authority = await Authority.create("an authority");
+const [ann, eve] = await Promise.all(["ann", "eve"].map((name) => authority.issue(name)));
+
+beforeEach(() => void jest.useFakeTimers());
+afterEach(() => void jest.useRealTimers());
+
+/** Connects ann and eve. */
+function connect() {
+  const state = { revoked: new Set<string>() };
+  const certified = new CertifiedStreams({
+    log: silentLogger,
+    endpoint: "client",
+    currentTrust: () => ({ bundle: "", revoked: state.revoked }),
+    check([certificate], _, { revoked }) {
+      if (revoked.has(readCertificate(certificate).serialNumber)) throw new Error("revoked");
+    },
+  });
+  const streams = [ann, eve].map((identity) => {
+    const stream = {
+      isClosed: false,
+      security: { certificates: [derOf(identity)] },
+      destroy: () => stream.isClosed = true,
+    };
+    certified.add(stream as unknown as ByteStream, "client");
+    return stream;
+  });
+  const closedAfter = (lookCount: number) => {
+    jest.advanceTimersByTime(lookCount * TRUST_LOOK_MS + TRUST_LOOK_MS / 2);
+    return streams.map(({ isClosed }) => isClosed);
+  };
+  return { state, closedAfter };
+}
+
+test("a connection is closed once its certificate is revoked, although an earlier CRL has covered it", () => {
+  const { state, closedAfter } = connect();
+  expect(closedAfter(3)).toEqual([false, false]);
+  state.revoked = new Set([eve.serialNumber]);
+  expect(closedAfter(3)).toEqual([false, true]);
+});
+
+test("a change that lasts for only one look closes nothing", () => {
+  const { state, closedAfter } = connect();
+  const { revoked } = state;
+  state.revoked = new Set([eve.serialNumber]);
+  closedAfter(1);
+  state.revoked = revoked;
+  expect(closedAfter(3)).toEqual([false, false]);
+});
