@@ -116,6 +116,10 @@ export const recover: Event = {
         : ["--without-archive"];
       return await replaceCluster(life, async (survivor) => {
         const text = await complete(life, random, survivor, ["recover", "--yes", ...archive]);
+        // A cluster that was recovered without the backup stores nothing in it until the operator says so.
+        if (life.setup.features.has("backup") && archive.includes("--without-archive")) {
+          await life.operator.runOn(survivor, ["backup", "adopt", "--data-dir=/data"]);
+        }
         return revisionIn(life, text, /data ends at revision (\d+)/);
       });
     }),

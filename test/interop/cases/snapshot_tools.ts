@@ -1,6 +1,7 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
+import { clockRevision } from "../../../src/base/history/raised_revisions.ts";
 import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
@@ -236,6 +237,7 @@ async function keysOf({ endpoint }: Server): Promise<string> {
 async function compareClusters(context: Context, file: string): Promise<void> {
   const cluster = new Cluster(context, named("a", "b", "c"), { defaults: { kind: "etcd" }, token: "restored" });
   const flags = ["--initial-cluster", cluster.initialCluster, "--initial-cluster-token", "restored"];
+  flags.push(`--continue-at=${clockRevision(Date.now())}`);
   for (const { name, peerUrl, dataDirectory } of cluster.members) {
     const identity = ["--name", name, "--initial-advertise-peer-urls", peerUrl, ...flags];
     await oursOrThrow(context, ["snapshot", "restore", file, "--data-dir", dataDirectory, ...identity]);
