@@ -147,7 +147,7 @@ function waitingState(endpoint: string, conditions: readonly Condition[]): Endpo
   }
   // The texts of these conditions already say what to do, so no remedy is added.
   if (first.code !== "STARTING" && first.code !== "QUORUM_LOST") {
-    const state = isConflict(first) || find(obstacles, "WAL_MISSING", "OPENING")
+    const state = isConflict(first) || find(obstacles, "WAL_MISSING", "USERS_FILE_AWAITED", "OPENING")
       ? "does not serve"
       : "is in no cluster yet";
     return { state: "leaderless", ...about(endpoint, `has started, and ${state}: ${reason}.`), conditions };

@@ -145,7 +145,14 @@ export function impairmentsIn(conditions: readonly Condition[]): (Impairment & P
 export function obstaclesIn(conditions: readonly Condition[]): Condition[] {
   if (find(conditions, "OPENING", "STARTING", ...OUT_OF_SERVICE) === undefined) return [];
   const is = (wanted: ConditionCode) => ({ code }: Condition) => code === wanted;
-  const codes = ["QUARANTINED", "QUORUM_LOST", "FALLING_BEHIND", "DISK_TOO_SLOW", "STARTING"] as const;
+  const codes = [
+    "QUARANTINED",
+    "QUORUM_LOST",
+    "FALLING_BEHIND",
+    "DISK_TOO_SLOW",
+    "USERS_FILE_AWAITED",
+    "STARTING",
+  ] as const;
   const order = [isConflict, ...codes.map(is), isAutopilots];
   return conditions.filter(order.find((test) => conditions.some(test)) ?? is("OPENING"));
 }

@@ -315,6 +315,11 @@ export const MEMBER_ROWS = {
     "has an earlier version of the --auth-users-file, which would give back revoked access, so nothing of it is in effect",
     "give every member the current file. If this version is meant, make it a new one: add a role of a new name, without permissions, to every copy",
   ],
+  USERS_FILE_AWAITED: [
+    "problem",
+    "its data is restored, and may grant more than its --auth-users-file, which has not been applied",
+    "give every member the same valid file; its log says what is wrong. To serve the restored grants, start without that flag",
+  ],
   USERS_FILE_RESCUES: [
     "warning",
     "has an --auth-users-file that only rescues an administrator, and so revokes nothing",

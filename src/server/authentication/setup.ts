@@ -163,6 +163,7 @@ export class AuthenticationSetup {
     const isMissing = isOpenByMistake && provisioner?.wasEverEnabled === false;
     return [
       ...isMissing ? [condition("AUTHENTICATION_MISSING", { reason: this.#whyDisabled(provisioner) })] : [],
+      ...provisioner?.isRestored && this.#restoreProblem ? [condition("USERS_FILE_AWAITED", {})] : [],
       ...this.#passed && this.#obstacle ? [this.#obstacle] : [],
       ...this.#review.conditions,
     ];
@@ -171,6 +172,15 @@ export class AuthenticationSetup {
   /** Whether the users file, or a part of it, currently cannot be applied. Undefined without such a file. */
   get isFileFailing(): boolean | undefined {
     return this.#file && (this.#hasError || this.#problems.length > 0 || this.#obstacle?.effect === "lapse");
+  }
+
+  /** Why the file of a restored cluster does not apply. A rescue file is not meant to. */
+  get #restoreProblem(): string | undefined {
+    return this.#isRescue ? undefined : this.#errors.read || this.#errors.apply || this.#obstacle?.text;
+  }
+
+  get #isRescue(): boolean {
+    return this.#obstacle?.code === "USERS_FILE_RESCUES";
   }
 
   get #hasError(): boolean {
@@ -253,14 +263,14 @@ export class AuthenticationSetup {
     const deadlineMs = tasks.monotonicMs() + FIRST_PASS_WAIT_MS;
     await this.#poll(file, provisioner);
     const mayServe = (): boolean => {
-      if (provisioner.isRestored) return this.#obstacle?.code === "USERS_FILE_RESCUES";
+      if (provisioner.isRestored) return this.#isRescue;
       if (this.#standing === "undecided") return this.#hasError || tasks.monotonicMs() >= deadlineMs;
       return this.#hasError || this.#passed !== undefined;
     };
     log.info("comparing the grants with --auth-users-file before serving clients");
     let warningDueMs = tasks.monotonicMs() + 2 * POLL_MS;
     while (!mayServe()) {
-      const reason = this.#errors.read || this.#errors.apply || this.#obstacle?.text;
+      const reason = this.#restoreProblem;
       if (provisioner.isRestored && reason && tasks.monotonicMs() >= warningDueMs) {
         warningDueMs = tasks.monotonicMs() + WARNING_INTERVAL_MS;
         log.warn("serving no clients until --auth-users-file applies, because the restored data may grant more", {

@@ -318,8 +318,10 @@ test.each(["", "users: ["])("a restored member with the faulty file %j serves on
   lost.remove();
   const restored = restoredMember(server, "restored", text);
   const startMs = server.clock.monotonicMs();
-  server.clock.after(60_000, () => restored.write(annWith("a")));
+  let codes: string[] = [];
+  server.clock.after(60_000, () => (codes = restored.codes, restored.write(annWith("a"))));
   await restored.begin();
+  expect([codes, restored.codes]).toEqual([["USERS_FILE_AWAITED"], []]);
   expect([keysOf(server), server.clock.monotonicMs() - startMs > 60_000]).toEqual([["a"], true]);
   expect(restored.log.with("serving no clients")).not.toBeEmpty();
 });
