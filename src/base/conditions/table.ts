@@ -263,6 +263,11 @@ export const MEMBER_ROWS = {
     "correct the configuration file, and send SIGHUP again; its log names the fault",
   ],
   OIDC_KEYS_MISSING: ["problem", "cannot load the OIDC signing keys, so it refuses every OIDC token", OIDC_REMEDY],
+  OIDC_KEYS_EMPTY: [
+    "problem",
+    "refuses every OIDC token, because the provider's key set has no usable signing key",
+    "publish a signing key; the member reads the set again every 5s",
+  ],
   OIDC_KEYS_STALE: ["warning", "cannot reload the OIDC signing keys, so it refuses tokens of newer keys", OIDC_REMEDY],
   SECRET_UNENFORCED: [
     "warning",

@@ -5,13 +5,13 @@ import { JwtKeyError, methodsOf, type VerificationKey } from "./keys.ts";
 
 /**
  * Returns the verification keys of a JSON Web Key Set (RFC 7517). Symmetric keys, encryption keys and, as the standard
- * requires, keys of unknown types are skipped. Throws a JwtKeyError if no key remains.
+ * requires, keys of unknown types are skipped. A set without a usable key is valid, and withdraws all earlier keys.
+ * Throws a JwtKeyError.
  */
 export function readKeySet(text: string): readonly VerificationKey[] {
   const document = readObject(text);
   if (!Array.isArray(document["keys"])) throw new JwtKeyError('not a JSON Web Key Set: the array "keys" is missing');
   const keys = document["keys"].flatMap((entry: unknown) => readKey(entry) ?? []);
-  if (keys.length === 0) throw new JwtKeyError("no key that could verify tokens");
   if (keys.length > PROVIDER_KEYS_MAX) {
     throw new JwtKeyError(`${keys.length} keys: a set may have ${PROVIDER_KEYS_MAX}`);
   }

@@ -56,8 +56,13 @@ export class ProviderKeys {
   }
 
   get conditions(): Condition[] {
-    if (!this.#hasFailed) return [];
+    if (!this.#hasFailed) return this.#isEmpty ? [conditionOf("OIDC_KEYS_EMPTY")] : [];
     return [conditionOf(this.current.length === 0 ? "OIDC_KEYS_MISSING" : "OIDC_KEYS_STALE")];
+  }
+
+  /** The provider has published a set without a usable key. */
+  get #isEmpty(): boolean {
+    return this.#text !== "" && this.#keys.length === 0;
   }
 
   /** The current keys. It returns the same array until they change. */
@@ -130,7 +135,7 @@ export class ProviderKeys {
     }
     this.#endedMs = clock.monotonicMs();
     this.#isLoading = false;
-    this.#loadAfter(this.#hasFailed ? PROVIDER_PAUSE_MS : PROVIDER_KEYS_AGE_MS);
+    this.#loadAfter(this.#hasFailed || this.#isEmpty ? PROVIDER_PAUSE_MS : PROVIDER_KEYS_AGE_MS);
     for (const resume of this.#waiters) resume();
     this.#waiters.clear();
     this.#newTokens.clear();

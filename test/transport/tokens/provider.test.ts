@@ -194,6 +194,20 @@ describe("keys", () => {
     expect(loads).toBe(3);
   });
 
+  test("are all withdrawn by an empty set, until another key is published", async () => {
+    const keys = new ProviderKeys({ clock, log, load: () => Promise.resolve(published as string) });
+    const tokens = new IssuedTokens(RULES, keys, clock, log);
+    const old = await issue({ exp: 2 ** 32 });
+    expect(await tokens.verify(old)).toBeDefined();
+    published = '{"keys":[]}';
+    await clock.advance(PROVIDER_KEYS_AGE_MS);
+    expect([tokens.known(old), await tokens.verify(old)]).toEqual([undefined, undefined]);
+    expect(keys.conditions).toMatchObject([{ code: "OIDC_KEYS_EMPTY" }]);
+    published = keySetOf(second);
+    await clock.advance(PROVIDER_PAUSE_MS);
+    expect([keys.current.length, keys.conditions]).toEqual([1, []]);
+  });
+
   test("stay while the provider is away, and come when it is back", async () => {
     published = new Error("nobody answers");
     const tokens = open();
@@ -202,7 +216,7 @@ describe("keys", () => {
     await clock.advance(PROVIDER_PAUSE_MS);
     expect(await tokens.verify(await issue({}))).toBeDefined();
 
-    for (published of [new Error("nobody answers"), "<html>", '{"keys":[]}', keySetOf()]) {
+    for (published of [new Error("nobody answers"), "<html>", "{}"]) {
       await clock.advance(PROVIDER_KEYS_AGE_MS);
       await clock.settle();
       expect(await tokens.verify(await issue({}))).toBeDefined();
@@ -319,7 +333,7 @@ describe("keys", () => {
       { kty: "new" },
     ];
     const read = (keys: unknown) => readKeySet(JSON.stringify({ keys }));
-    expect(() => read(useless)).toThrow("no key that could verify tokens");
+    expect(read(useless)).toEqual([]);
     expect(() => read("x")).toThrow('"keys" is missing');
     expect(() => readKeySet("secret")).toThrow(/^not JSON$/);
     expect(() => read(Array(PROVIDER_KEYS_MAX + 1).fill(jwk))).toThrow(`a set may have ${PROVIDER_KEYS_MAX}`);
