@@ -32,6 +32,7 @@ export {
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   readOrigins,
+  refuseOverridden,
   reportOverridden,
   Settings,
   variableName,

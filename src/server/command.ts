@@ -23,6 +23,7 @@ import {
   parseArguments,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
+  refuseOverridden,
   reportOverridden,
   Settings,
   withoutSecrets,
@@ -132,6 +133,7 @@ async function readSettings(flagSettings: Settings, environment: Environment): P
   const settings = new Settings();
   await readConfigFile(path, settings);
   reportOverridden(flagSettings, environment, settings);
+  refuseOverridden(flagSettings, environment, settings);
   return settings;
 }
 

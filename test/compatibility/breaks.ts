@@ -35,6 +35,7 @@ export const BREAKS: readonly Break[] = [
     ]),
   },
   { title: "A member and `recover` refuse a WAL that was cut short." },
+  { title: "A member refuses a security or backup setting that `--config-file` overrides." },
   { title: "A member refuses a CRL file with a damaged PEM block." },
 
   { title: "A caller on loopback can no longer set up authentication." },

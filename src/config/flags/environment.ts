@@ -51,6 +51,11 @@ const RELEASED_UNDER_ETCD: ReadonlySet<string> = new Set(
 `.trim().split(/\s+/),
 );
 
+/** Returns the flag without which this one has no effect. */
+export function neededFlagOf(flagName: string): string | undefined {
+  return NEEDS.find(([pattern]) => pattern.test(flagName))?.[1];
+}
+
 function suffixOf(flagName: string): string {
   return flagName.toUpperCase().replaceAll("-", "_");
 }
@@ -116,7 +121,7 @@ export function readEnvironment(environment: Environment, settings: Settings): v
   if (problem !== undefined) throw problem;
 
   for (const [flag, variable] of used) {
-    const needed = NEEDS.find(([pattern]) => pattern.test(flag.name))?.[1];
+    const needed = neededFlagOf(flag.name);
     if (needed !== undefined && needed !== flag.name && !settings.isSet(needed)) {
       settings.take(flag.name);
       ignore(settings, variable, `it has no effect without --${needed}`);

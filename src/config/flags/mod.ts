@@ -6,11 +6,11 @@
  *
  * Invariants
  * 1. The table holds every flag of etcd 3.7.1, and our own. Those of older versions are in `retired`.
- * 2. A configuration file replaces flags and environment altogether.
+ * 2. A configuration file replaces flags and environment altogether. A sensitive one that it contradicts is refused.
  * 3. A value of an own flag means what it says, or is refused, or is doubted.
  *
  * Read in this order: values, flag, table, flag_config, verdicts, settings, near_miss, retired, parse, environment,
- * yaml, file_keys, file, help.
+ * yaml, file_keys, file, overridden, help.
  */
 
 export {
@@ -26,6 +26,7 @@ export { fileKey } from "./file_keys.ts";
 export { defaultValue, type Flag, type FlagValue, readOrigins } from "./flag.ts";
 export { type FlagConfig, readFlagConfig } from "./flag_config.ts";
 export { helpText } from "./help.ts";
+export { refuseOverridden } from "./overridden.ts";
 export { parseArguments, withoutSecrets } from "./parse.ts";
 export { Settings } from "./settings.ts";
 export { findFlag, FLAGS, RAFT_TIMEOUT_MS_MIN } from "./table.ts";

@@ -1,0 +1,44 @@
+import { expect, test } from "bun:test";
+import { readFileSettings } from "../../../src/config/flags/file.ts";
+import { FLAGS, parseArguments, refuseOverridden, Settings } from "../../../src/config/flags/mod.ts";
+
+function start(file: string, args: string[], environment: Record<string, string> = {}): void {
+  const [flags, settings] = [new Settings(), new Settings()];
+  parseArguments(args, flags);
+  readFileSettings(file, settings);
+  refuseOverridden(flags, environment, settings);
+}
+
+test("every file of the groups for TLS and authentication is refused beside a configuration file that lacks it", () => {
+  const names = FLAGS.filter(({ name, group }) => /^(Security|Authentication)$/.test(group) && name.endsWith("-file"))
+    .map(({ name }) => name);
+  expect(names).toContain("client-crl-file");
+  for (const name of names) {
+    expect(() => start("auth-oidc-issuer: https://a", [`--${name}=f`])).toThrow(`would run without --${name}`);
+  }
+});
+
+test.each<[string, string[], Record<string, string>, string]>([
+  ["", [], { ETCD_CLIENT_CERT_AUTH: "true" }, "set client-transport-security.client-cert-auth in the"],
+  ["client-crl-file: old.pem", ["--client-crl-file=new.pem"], {}, "with the file's client-crl-file"],
+  ["auth-keep-watches: true", ["--auth-keep-watches=false"], {}, "--auth-keep-watches is ignored"],
+  ["", [], { KEELSON_BACKUP_TO: "file:///b" }, "KEELSON_BACKUP_TO is ignored"],
+  ["backup-to: file:///b", [], { KEELSON_BACKUP_RETENTION: "720h" }, "KEELSON_BACKUP_RETENTION is ignored"],
+  ["listen-client-urls: http://0.0.0.0:2379", ["--listen-client-urls=https://0.0.0.0:2379"], {}, "listen-client-urls"],
+])("the file %j refuses %j and %j", (file, args, environment, text) => {
+  expect(() => start(file, args, environment)).toThrow(text);
+});
+
+test.each<[string, string, string[], Record<string, string>]>([
+  ["the same value", "client-crl-file: crl.pem", ["--client-crl-file=crl.pem"], {}],
+  ["Debian's unit", "name: a", [], { ETCD_NAME: "host", ETCD_DATA_DIR: "/var/lib/etcd/default" }],
+  ["an image's listener", "name: a", ["--listen-client-urls=http://0.0.0.0:2379"], {}],
+  ["an image's defaults", "client-transport-security: { client-cert-auth: true }", [], {
+    ETCD_CLIENT_CERT_AUTH: "false",
+    ETCD_AUTO_TLS: "false",
+    ETCD_CERT_FILE: "",
+  }],
+  ["a script's own variables", "name: a", [], { ETCD_BACKUP_INTERVAL: "1h", ETCD_BACKUP_RETENTION: "seven" }],
+])("%s is accepted beside a file", (_, file, args, environment) => {
+  expect(() => start(file, args, environment)).not.toThrow();
+});
