@@ -12,7 +12,7 @@ import {
 import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.ts";
 import { AFTER_LOGOUT, ApiError, fromApply, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
-import { OpenStreams } from "./open_streams.ts";
+import { endedByOutage, OpenStreams } from "./open_streams.ts";
 import type { ServiceMethod } from "../service.ts";
 
 /**
@@ -20,14 +20,11 @@ import type { ServiceMethod } from "../service.ts";
  * present state, or whose metadata is invalid. They then identify the caller.
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
-  const { facade: { logins }, impairments } = member;
-  const streams = new OpenStreams();
+  const { logins } = member.facade;
+  const streams = endedByOutage(member);
   const needingLeader = new OpenStreams();
   // Only open streams have to be ended. Later ones are refused.
   member.onLeaderLost(() => needingLeader.endAll(ApiError.NO_LEADER));
-  impairments.onOutage((isNew) =>
-    isNew && impairments.outage?.servesOnly && streams.endAll(ApiError[impairments.outage.error])
-  );
   return methods.map((method): Method => {
     const { path, mayBlock } = method;
     const checkCaller = checkIdentified.bind(undefined, method, member);
