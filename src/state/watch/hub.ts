@@ -1,5 +1,7 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { includes, type KeySpan } from "../../base/key_spans.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { RecordView } from "../mvcc/mod.ts";
 import { WATCH_CHORE_WATCHERS } from "./limits.ts";
 import { CatchUp } from "./catch_up.ts";
 import type { WatchedStore } from "./watched_store.ts";
@@ -8,6 +10,9 @@ import { Outbox, type OutboxOptions, Output } from "./outbox.ts";
 import { Publication } from "./publication.ts";
 import { Registry } from "./registry.ts";
 import { Client, Watcher, watcherCost, WatcherState } from "./watcher.ts";
+
+/** The most rows that `mayHaveJustChanged` compares. That is the default limit of operations in a transaction. */
+const COMPARED_ROWS_MAX = 128;
 
 /** All watchers of one store. See mod.ts. */
 export class WatchHub {
@@ -216,6 +221,18 @@ export class WatchHub {
   /** Returns a watcher's range as in a WatchCreateRequest, or undefined if a compaction has ended the watcher. */
   rangeOf({ state, interest }: Watcher): ReturnType<InterestIndex["rangeOf"]> | undefined {
     return state === WatcherState.COMPACTED ? undefined : this.#registry.index.rangeOf(interest);
+  }
+
+  /** Whether the newest revision has changed a key in `span`. A large revision is assumed to have. */
+  mayHaveJustChanged(span: KeySpan): boolean {
+    const { history } = this.#registry;
+    const view = new RecordView();
+    let row = history.rowAtOrAfter(history.revision);
+    for (let count = 0; row < history.endRow && count < COMPARED_ROWS_MAX; row = history.nextRow(row), count++) {
+      history.readHead(row, view);
+      if (includes([span], view.bytes.subarray(view.keyStart, view.keyEnd))) return true;
+    }
+    return row < history.endRow;
   }
 
   /** Removes a cancelled watcher. */

@@ -1,4 +1,5 @@
 import { compareBytes, isFromKey } from "../../base/bytes.ts";
+import { singleSpan } from "../../base/key_spans.ts";
 import type { Handles } from "../../base/handles.ts";
 import type { WatchCancelRequest, WatchCreateRequest } from "../../gen/fields/etcdserverpb.ts";
 import { WATCH_CHORE_WATCHERS } from "./limits.ts";
@@ -134,9 +135,21 @@ export class WatchStream {
       request.progressNotify,
       startRevision,
     );
-    // Until its first event, Go's client resumes a watcher without a start revision at the revision of its confirmation.
-    this.#client.outbox.resumeRevisions?.set(this.#client.watchers.get(id)!, startRevision || this.#hub.revision);
+    const watcher = this.#client.watchers.get(id)!;
+    this.#client.outbox.resumeRevisions?.set(watcher, startRevision || this.#resumeRevisionOf(key, rangeEnd));
     return BigInt(id);
+  }
+
+  /**
+   * Until its first event, Go's client resumes a watcher without a start revision at the revision of its confirmation.
+   * If that revision has changed a watched key, the watcher would get a change from before its start. It is then treated
+   * like one whose revision is compacted.
+   */
+  #resumeRevisionOf(key: Uint8Array, rangeEnd: Uint8Array): number {
+    const span = rangeEnd.length === 0
+      ? singleSpan(key)
+      : { start: key, end: isFromKey(rangeEnd) ? undefined : rangeEnd };
+    return this.#hub.mayHaveJustChanged(span) ? -Infinity : this.#hub.revision;
   }
 
   has(watchId: bigint): boolean {
@@ -256,7 +269,7 @@ export class WatchStream {
 
   /**
    * Prepares the end of a stream with `tracksResumption`, or returns false if its watchers are not all synced. It queues
-   * a progress notification for each watcher that its client would otherwise resume at a compacted revision. The others
+   * a progress notification for each watcher that its client would otherwise resume wrongly. The others
    * get none, because a program that has not asked for progress may expect an event in every response.
    */
   prepareResumption(): boolean {
@@ -264,8 +277,8 @@ export class WatchStream {
     const { watchers, outbox } = this.#client;
     if (revision === undefined) return false;
     for (const watcher of watchers.values()) {
-      const isCompacted = (outbox.resumeRevisions!.get(watcher) ?? 0) < this.#hub.compactRevision;
-      if (isCompacted && watcher.state === WatcherState.SYNCED) {
+      const wouldResumeWrongly = (outbox.resumeRevisions!.get(watcher) ?? 0) < this.#hub.compactRevision;
+      if (wouldResumeWrongly && watcher.state === WatcherState.SYNCED) {
         outbox.push(outbox.controlMessage(watcher.id, revision, {}), watcher);
       }
     }

@@ -919,3 +919,16 @@ test("large events that wait for a slow client keep their bytes while later ones
     expect(slow.take()).toEqual(waiting);
   }
 });
+
+test("a stream that ends gives progress only to a watcher that would resume at a change from before its start", () => {
+  const world = new World();
+  const client = world.client({ tracksResumption: true });
+  world.put("quiet", "1");
+  world.put("a", "old");
+  client.watch("a");
+  client.watch("quiet");
+  client.take();
+  expect(client.stream.prepareResumption()).toBe(true);
+  client.drain();
+  expect(client.take()).toEqual([expect.stringMatching(/^0@3/)]);
+});

@@ -33,7 +33,13 @@ export type Write = { readonly put: string; readonly value?: string } | {
 /** Far more than any test needs. */
 const STEPS_MAX = 10_000;
 
-type ClientOptions = { responseSizeMax?: number; progressIntervalMs?: number; now?: number; isGuest?: boolean };
+type ClientOptions = {
+  responseSizeMax?: number;
+  progressIntervalMs?: number;
+  now?: number;
+  isGuest?: boolean;
+  tracksResumption?: boolean;
+};
 
 export class World {
   store = new Store();
@@ -127,6 +133,7 @@ export class Client {
     this.stream = new WatchStream(world.hub, {
       owner: this,
       isGuest: options.isGuest,
+      tracksResumption: options.tracksResumption,
       header,
       responseSizeMax: options.responseSizeMax ?? 2 << 20,
       progressIntervalMs: options.progressIntervalMs ?? 600_000,
