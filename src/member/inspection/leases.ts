@@ -1,5 +1,6 @@
 import { compareBytes, EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
 import { contains, includes, prefixSpan } from "../../base/key_spans.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Steps } from "../../base/steps.ts";
 import { INSPECTION_RESPONSE_SIZE_MAX } from "./limits.ts";
 import type { Reader } from "./reader.ts";
@@ -24,13 +25,12 @@ export interface LeasePage {
 }
 
 /**
- * Lists a page of the leases that have a key which the caller may read. Leases have no index by ID or by key, so every
- * page visits all IDs. Only the count needs the keys of all leases too. A lease without keys may be another tenant's, so it needs permission for all keys.
+ * Lists a page of the leases that have a key which the caller may read. A lease without keys may be another tenant's, so
+ * it needs permission for all keys. Leases have no index by key, so the count visits all of them.
  */
 export function* listLeases(reader: Reader, { after, limit, onlyLocks, withoutCount }: LeaseQuery): Steps<LeasePage> {
   const { lessor } = reader;
   const spans = reader.spans();
-  const records = lessor.records();
   const listsAll = !onlyLocks && contains(spans, prefixSpan(EMPTY_BYTES));
   let visits = 0;
 
@@ -48,33 +48,32 @@ export function* listLeases(reader: Reader, { after, limit, onlyLocks, withoutCo
     return { id, keyCount: BigInt(keyCount), keys };
   }
 
-  // Only the lowest IDs are kept. One more than the page holds shows that another page follows.
-  let ids: bigint[] = [];
-  let idMax = BigInt.asUintN(64, -1n);
-  const unsignedAfter = BigInt.asUintN(64, after);
-  let leaseCount = 0;
-  const lowest = (): bigint[] => [...BigUint64Array.from(ids).sort().subarray(0, limit + 1)];
-  for (let slot = 0; slot < records.endSlot; slot++) {
+  /** Returns undefined for a lease that is not listed. */
+  function* listed(id: bigint): Steps<LeasePage["leases"][number] | undefined> {
     if (++visits >= VISITS_PER_STEP) yield void (visits = 0);
-    const id = records.at(slot)?.id;
-    if (id === undefined) continue;
-    const unsignedId = BigInt.asUintN(64, id);
-    const isCandidate = unsignedId > unsignedAfter && unsignedId <= idMax;
-    if (withoutCount && !isCandidate) continue;
-    if (!listsAll && (yield* describe(id)).keyCount === 0n) continue;
-    if (!withoutCount) leaseCount++;
-    if (isCandidate && ids.push(id) > 2 * limit) {
-      ids = lowest();
-      idMax = ids[limit];
-    }
+    if (!lessor.has(id)) return undefined;
+    const lease = yield* describe(id);
+    return listsAll || lease.keyCount > 0n ? lease : undefined;
+  }
+
+  const order = lessor.idOrder();
+  while (!order.step(JOB_STEP_BUDGET)) yield;
+
+  let leaseCount = listsAll && !withoutCount ? lessor.leaseCount : 0;
+  if (!listsAll && !withoutCount) {
+    for (const id of order.after(0n)) if ((yield* listed(id)) !== undefined) leaseCount++;
   }
 
   const leases: LeasePage["leases"][number][] = [];
   let size = 0;
-  for (const id of lowest().slice(0, limit)) {
-    if (size > INSPECTION_RESPONSE_SIZE_MAX) break;
-    leases.push(yield* describe(BigInt.asIntN(64, id)));
-    for (const key of leases.at(-1)!.keys) size += key.length;
+  for (const id of order.after(after)) {
+    const lease = yield* listed(id);
+    if (lease === undefined) continue;
+    if (leases.length === limit || size > INSPECTION_RESPONSE_SIZE_MAX) {
+      return { leases, more: true, leaseCount: BigInt(leaseCount) };
+    }
+    leases.push(lease);
+    for (const key of lease.keys) size += key.length;
   }
-  return { leases, more: ids.length > leases.length, leaseCount: BigInt(leaseCount) };
+  return { leases, more: false, leaseCount: BigInt(leaseCount) };
 }

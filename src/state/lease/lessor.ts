@@ -1,12 +1,14 @@
 import { assert } from "../../base/assert.ts";
 import { Attachments } from "./attachments.ts";
 import { type Cover, type CoveringKeys, type Lease, LEASE_TTL_MAX, NO_LEASE } from "./lease.ts";
+import type { IdOrder } from "./id_order.ts";
 import { LeaseListing } from "./listing.ts";
 import { Promotion } from "./promotion.ts";
 import type { LeaseRecord } from "./record.ts";
 import { Revocation } from "./revocation.ts";
 import { type LeaseCheckpoint, Schedule } from "./schedule.ts";
-import { type LeaseSnapshot, LeaseTable } from "./table.ts";
+import type { LeaseSnapshot } from "./snapshot.ts";
+import { LeaseTable } from "./table.ts";
 
 /**
  * The most expired leases that one call reports. Their revocations stay well below the backlog at which writes are
@@ -186,6 +188,10 @@ export class Lessor {
   /** The leases as of now, to be saved. */
   records(): LeaseSnapshot {
     return this.#leases.snapshot();
+  }
+
+  idOrder(): IdOrder {
+    return this.#leases.idOrder();
   }
 
   /** Adds a lease from the database, starting with an empty lessor. The caller attaches its keys afterwards. */

@@ -5,24 +5,16 @@
 
 import { assert } from "../../base/assert.ts";
 import { KeySet } from "../../base/key_set.ts";
+import { IdOrder } from "./id_order.ts";
 import { Lease } from "./lease.ts";
 import type { LeaseRecord } from "./record.ts";
+import type { LeaseSnapshot } from "./snapshot.ts";
 
 const CHUNK_BITS = 10;
 const CHUNK_SLOTS = 1 << CHUNK_BITS;
 
 type Chunk = (Lease | undefined)[];
 type SavedChunk = (LeaseRecord | undefined)[];
-
-/** The leases as they were at one moment. Later changes of the table do not show. */
-export interface LeaseSnapshot {
-  /** The number of leases. */
-  readonly count: number;
-  /** The exclusive upper bound of the slot numbers. */
-  readonly endSlot: number;
-  /** Returns the record of the lease in a slot, or undefined if the slot is empty. */
-  at(slot: number): LeaseRecord | undefined;
-}
 
 export class LeaseTable {
   /** The set of lease IDs. An ID's entry number in this set serves as its lease's slot. */
@@ -34,6 +26,8 @@ export class LeaseTable {
   readonly #saved: SavedChunk[] = [];
   /** For each chunk of lease records, whether a snapshot refers to it. Such a chunk is copied before it is changed. */
   readonly #isShared: boolean[] = [];
+  #snapshot: LeaseSnapshot | undefined = undefined;
+  #order: IdOrder | undefined = undefined;
 
   constructor(seed: number) {
     this.#ids = new KeySet(seed);
@@ -67,6 +61,7 @@ export class LeaseTable {
     if (number === this.#chunks.length) this.#chunks.push([]);
     this.#chunks[number][slot & (CHUNK_SLOTS - 1)] = lease;
     this.#save(slot, lease);
+    this.#order?.onGranted(id);
     return lease;
   }
 
@@ -80,21 +75,30 @@ export class LeaseTable {
     assert(lease.entries.length === 0, "a revoked lease leaves no key attached");
     this.#chunks[lease.slot >> CHUNK_BITS][lease.slot & (CHUNK_SLOTS - 1)] = undefined;
     this.#save(lease.slot, undefined);
+    this.#order?.onRevoked();
     this.#ids.remove(lease.slot);
   }
 
-  /** Takes a copy-on-write snapshot. Only the list of chunks is copied at once. */
+  /** Takes a copy-on-write snapshot, which is the same object until a lease changes. It copies only the list of chunks. */
   snapshot(): LeaseSnapshot {
+    if (this.#snapshot !== undefined) return this.#snapshot;
     const chunks = this.#saved.slice();
     this.#isShared.fill(true);
-    return {
+    return this.#snapshot = {
       count: this.count,
       endSlot: this.endSlot,
       at: (slot) => chunks[slot >> CHUNK_BITS]?.[slot & (CHUNK_SLOTS - 1)],
     };
   }
 
+  /** Returns the order of the IDs, which listings share. It may have yet to be sorted. */
+  idOrder(): IdOrder {
+    return this.#order ??= new IdOrder(this.snapshot());
+  }
+
   #save(slot: number, record: LeaseRecord | undefined): void {
+    this.#snapshot = undefined;
+    if (this.#order?.isOutdated) this.#order = undefined;
     const number = slot >> CHUNK_BITS;
     if (number === this.#saved.length) {
       this.#saved.push([]);
