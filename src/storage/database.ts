@@ -42,7 +42,7 @@ export interface WritePace {
 
 /**
  * The contents of an appended transaction. The rows of `growing` are added after the last row of their bucket. The
- * buckets in `others` are written whole.
+ * buckets in `others` are written whole, unless their version is unchanged.
  */
 export interface Appendix {
   readonly growing: BucketSource;

@@ -126,7 +126,7 @@ export function metaRows(state: CapturedState, finishedCompactRevision: number):
   return rows;
 }
 
-/** Returns all buckets except `key`. They are written whole each time. `leases.prepare` must have finished. */
+/** Returns all buckets except `key`. Each is written whole if it has changed. `leases.prepare` must have finished. */
 export function otherBuckets(
   state: CapturedState,
   leases: LeaseRows,
@@ -134,7 +134,7 @@ export function otherBuckets(
 ): BucketSource[] {
   return [
     ...state.small.map(([name, rows]) => bucketOfRows(utf8(name), rows)),
-    { name: utf8(Bucket.LEASE), open: () => leases.open() },
+    { name: utf8(Bucket.LEASE), version: state.leases, open: () => leases.open() },
     bucketOfRows(utf8(Bucket.META), metaRows(state, finishedCompactRevision)),
   ];
 }
@@ -196,8 +196,12 @@ export function storageVersionOf(clusterVersion: string): string {
   return major > 3 || (major === 3 && minor >= 6) ? `${major}.${minor}.0` : "";
 }
 
-function rowsOf(pairs: Iterable<readonly [Uint8Array, Uint8Array]>): BoltRow[] {
-  return [...pairs].map(([key, value]) => ({ key, value }));
+/** The same list gives the same rows, by which a checkpoint sees that their bucket has not changed. */
+const knownRows = new WeakMap<object, readonly BoltRow[]>();
+
+function rowsOf(pairs: Iterable<readonly [Uint8Array, Uint8Array]>): readonly BoltRow[] {
+  if (!knownRows.has(pairs)) knownRows.set(pairs, [...pairs].map(([key, value]) => ({ key, value })));
+  return knownRows.get(pairs)!;
 }
 
 function row(key: string, value: string): BoltRow {

@@ -58,6 +58,9 @@ export class AuthStore {
   #revision = 1;
   readonly #users = new Map<string, Stored<User>>();
   readonly #roles = new Map<string, Stored<Role>>();
+  /** The records of all users and of all roles, until one of them changes. */
+  #userPairs: readonly Pair[] | undefined = undefined;
+  #rolePairs: readonly Pair[] | undefined = undefined;
   #rights = new RightsIndex();
   readonly #requesters = new Map<string, Requester>();
   /** The auth revision that last revoked each user's simple tokens. */
@@ -141,6 +144,7 @@ export class AuthStore {
     const user = this.user(name);
     if (user === undefined) return "user_not_found";
     this.#users.delete(name);
+    this.#userPairs = undefined;
     this.#revokedRevisions.delete(name);
     this.#passwordRevisions.delete(name);
     this.#changed([name], "loss");
@@ -240,6 +244,7 @@ export class AuthStore {
   deleteRole(name: string): AuthError | undefined {
     if (this.#isEnabled && name === ROOT) return "invalid_auth_management";
     if (!this.#roles.delete(name)) return "role_not_found";
+    this.#rolePairs = undefined;
     const holders = this.#rights.holdersOf(name);
     for (const holder of holders) this.#removeRoleFrom(this.user(holder)!, name);
     this.#changed(holders, "loss");
@@ -360,11 +365,16 @@ export class AuthStore {
 
   // --- on disk
 
+  /** The lists of users and of roles are the same objects for as long as they do not change. */
   records(): AuthRecords {
     const auth: Pair[] = [[utf8("authRevision"), uint64Bytes(this.#revision)]];
     if (this.#hasEnabledKey) auth.unshift([utf8("authEnabled"), Uint8Array.of(this.#isEnabled ? 1 : 0)]);
     if (this.#logoutIndex > 0) auth.push([utf8(LOGOUT_INDEX_KEY), uint64Bytes(this.#logoutIndex)]);
-    return { auth, authUsers: pairs(this.#users, encodeUser), authRoles: pairs(this.#roles, encodeRole) };
+    return {
+      auth,
+      authUsers: this.#userPairs ??= pairs(this.#users, encodeUser),
+      authRoles: this.#rolePairs ??= pairs(this.#roles, encodeRole),
+    };
   }
 
   /**
@@ -384,6 +394,7 @@ export class AuthStore {
     this.#revokedRevisions.clear();
     this.#passwordRevisions.clear();
     this.#allRevokedRevision = this.#revision;
+    this.#userPairs = this.#rolePairs = undefined;
     restoreAll("authUsers", this.#users, authUsers, decodeUser);
     restoreAll("authRoles", this.#roles, authRoles, decodeRole);
     this.#rights.changeAll(this.#revision);
@@ -462,10 +473,12 @@ export class AuthStore {
   #putUser(user: User): void {
     this.#rights.replaceUser(this.user(user.name), user);
     this.#users.set(user.name, { value: user, pair: undefined });
+    this.#userPairs = undefined;
   }
 
   #putRole(role: Role): void {
     this.#roles.set(role.name, { value: role, pair: undefined });
+    this.#rolePairs = undefined;
   }
 
   #changed(usernames: readonly string[], change: AccessChange): void {

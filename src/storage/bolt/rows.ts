@@ -24,6 +24,8 @@ export interface RowCursor {
  */
 export interface BucketSource {
   readonly name: Uint8Array;
+  /** If the file was last written with this same object, the rows are the same, and an append keeps their pages. */
+  readonly version?: object;
   open(): RowCursor;
   /**
    * Called in the second pass to load the current row and those that begin in the next `size` bytes. Returns undefined
@@ -38,10 +40,14 @@ export interface BoltRow {
   readonly value: Uint8Array;
 }
 
-/** A small bucket from rows in memory, in any order. */
+/** A small bucket from rows in memory, in any order. The array is its version, so it must never change. */
 export function bucketOfRows(name: Uint8Array, rows: readonly BoltRow[]): BucketSource {
-  const sorted = [...rows].sort((a, b) => compareBytes(a.key, b.key));
-  return { name, open: () => new ArrayCursor(sorted) };
+  let sorted: BoltRow[] | undefined;
+  return {
+    name,
+    version: rows,
+    open: () => new ArrayCursor(sorted ??= rows.toSorted((a, b) => compareBytes(a.key, b.key))),
+  };
 }
 
 export class ArrayCursor implements RowCursor {

@@ -1,7 +1,8 @@
 /**
  * Writes a whole file, or appends a transaction to a file that Keelson wrote:
  *
- *   1. Append the new leaves and rightmost branches of the bucket that gains rows, then the other buckets and the root.
+ *   1. Append the new leaves and rightmost branches of the bucket that gains rows, then the other buckets that have
+ *      changed, and the root.
  *   2. Append the checksum area, and sync. Everything that the new meta page refers to is then durable.
  *   3. Overwrite the older meta page, which changes only one sector, and sync. A new file gets both meta pages.
  *
@@ -10,7 +11,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { compareBytes } from "../../base/bytes.ts";
+import { compareBytes, latin1 } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import type { File } from "../../io/disk.ts";
 import type { BoltBucket } from "./bucket.ts";
@@ -41,6 +42,7 @@ const FIRST_TXID = 2;
 /** One bucket to be written. */
 interface Part {
   readonly name: Uint8Array;
+  readonly version?: object | undefined;
   readonly tree: Tree;
   /** The number of existing rows that are written again. */
   readonly presentRows: number;
@@ -51,6 +53,16 @@ interface Part {
   /** The number of the bucket's existing pages, all of which stay in use if it does not change. */
   readonly presentPages: number;
 }
+
+/** A bucket as this process has written it. `rootPage` is 0 if it is inline. */
+interface WrittenBucket {
+  readonly version: object | undefined;
+  readonly rootPage: number;
+  readonly pages: number;
+}
+
+/** The buckets of each state that this process has written, by their names in Latin-1. */
+const writtenBuckets = new WeakMap<BoltDatabase, ReadonlyMap<string, WrittenBucket>>();
 
 /** The starting point of a write: the end of the existing state, or the start of a new file. */
 interface Base {
@@ -114,7 +126,7 @@ export class BoltWriter {
 
   /**
    * Appends a transaction to a writable, undamaged file whose `checksums` are "verified". `growing` has only the rows,
-   * if any, that follow its bucket's last row. `others` are written whole. All other buckets are dropped.
+   * if any, that follow its bucket's last row. `others` are written whole, unless their version is unchanged. All other buckets are dropped.
    */
   static async append(
     database: BoltDatabase,
@@ -123,7 +135,7 @@ export class BoltWriter {
   ): Promise<BoltWriter> {
     const { file, pageSize, compared, livePages, meta } = database;
     assert(compared !== undefined && livePages !== undefined && database.damage === undefined, "the file is our own");
-    const parts = others.map((bucket) => newPart(bucket, pageSize));
+    const parts = others.map((bucket) => keptPart(database, bucket) ?? newPart(bucket, pageSize));
     parts.push(await growingPart(database, growing, livePages));
     const area = compared.encode(pageSize);
     const checksums = new ChecksumBuilder(pageSize, compared);
@@ -265,7 +277,23 @@ export class BoltWriter {
       await file.writeDurable(encodeMeta(page, meta, mark), page * pageSize);
     }
     this.#database = new BoltDatabase(file, meta, mark.livePages, this.#compared, "verified", undefined);
+    writtenBuckets.set(this.#database, new Map(this.#parts.map((part) => [latin1(part.name), writtenOf(part)])));
   }
+}
+
+function writtenOf(part: Part): WrittenBucket {
+  const { version, tree } = part;
+  return isUnchanged(part)
+    ? { version, rootPage: part.presentRoot, pages: part.presentPages }
+    : { version, rootPage: tree.rootPage, pages: part.keptPages + tree.pageCount };
+}
+
+/** Returns undefined unless the bucket has pages of its own, which hold this version. */
+function keptPart(database: BoltDatabase, { name, version }: BucketSource): Part | undefined {
+  const written = writtenBuckets.get(database)?.get(latin1(name));
+  if (version === undefined || written?.version !== version || written.rootPage === 0) return undefined;
+  const empty = newPart({ name, version, open: () => new ArrayCursor([]) }, database.pageSize);
+  return { ...empty, presentRoot: written.rootPage, presentPages: written.pages };
 }
 
 /** Whether the bucket keeps its pages: nothing is added to it, and it is not inline. */
@@ -276,6 +304,7 @@ function isUnchanged(part: Part): boolean {
 function newPart(bucket: BucketSource, pageSize: number): Part {
   return {
     name: bucket.name,
+    version: bucket.version,
     tree: new Tree({
       pageSize,
       elementFlags: 0,
@@ -296,7 +325,8 @@ async function growingPart(database: BoltDatabase, growing: BucketSource, livePa
   const bucket = await database.bucket(growing.name);
   if (bucket === undefined) return newPart(growing, database.pageSize);
   const spine: Spine = await readSpine(database, bucket);
-  const presentPages = livePages - await pagesOfOthers(database, growing.name);
+  const presentPages = writtenBuckets.get(database)?.get(latin1(growing.name))?.pages ??
+    livePages - await pagesOfOthers(database, growing.name);
   return {
     name: growing.name,
     tree: new Tree({
@@ -315,10 +345,7 @@ async function growingPart(database: BoltDatabase, growing: BucketSource, livePa
   };
 }
 
-/**
- * Counts the pages of the root and of all buckets except `name`. Reading them is no more costly than rewriting them,
- * which every append does.
- */
+/** Counts the pages of the root and of all buckets except `name`. Only the first append to a file needs that. */
 async function pagesOfOthers(database: BoltDatabase, name: Uint8Array): Promise<number> {
   let pages = await pagesOf(database.root);
   for (const other of await database.bucketNames()) {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
@@ -518,6 +519,35 @@ describe("a checkpoint", () => {
     const again = await server.restart();
     expect(contents(again)).toEqual(before);
     await again.stop();
+  });
+
+  test("writes users, roles and leases only when they have changed, and a restart finds every change", async () => {
+    const server = await TestMember.start({ member: OFTEN });
+    const names = Array.from({ length: 150 }, (_, i) => `tenant-${i}-${"x".repeat(200)}`);
+    for (const [i, name] of names.entries()) {
+      await server.call(Auth.method.roleAdd, { name });
+      await server.call(Auth.method.userAdd, { name, options: { noPassword: true } });
+      await server.call(Lease.method.leaseGrant, { ID: BigInt(i + 1), TTL: 1000n });
+    }
+    const rootsAfterPuts = async () => {
+      for (let i = 0; i < 5; i++) await put(server, "key", "value");
+      await server.clock.advance(5000);
+      await quiet(server);
+      const database = await server.clock.run(server.disk.open(DB).then((file) => BoltDatabase.open(file)));
+      const buckets = ["authUsers", "authRoles", "lease"].map((name) => database.bucket(utf8(name)));
+      return (await server.clock.run(Promise.all(buckets))).map((bucket) => bucket!.rootPage);
+    };
+    const before = await rootsAfterPuts();
+    expect([before.includes(0), await rootsAfterPuts()]).toEqual([false, before]);
+    await server.call(Auth.method.userDelete, { name: names[0] });
+    await rootsAfterPuts();
+    await server.call(Auth.method.roleDelete, { role: names[1] });
+    await server.call(Lease.method.leaseRevoke, { ID: 1n });
+    await rootsAfterPuts();
+    await server.stop();
+    const { member } = await TestMember.start({ disk: server.disk, clock: server.clock, member: OFTEN });
+    const { auth, lessor } = member.keyspace;
+    expect([auth.user(names[0]), auth.permissions(names[1]), lessor.leaseCount]).toEqual([undefined, undefined, 149]);
   });
 
   test("is given up when the member stops", async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { DiskError } from "../../../src/io/disk.ts";
-import { BoltDatabase, type BoltRow, BoltWriter } from "../../../src/storage/bolt/mod.ts";
+import { BoltDatabase, type BoltRow, BoltWriter, bucketOfRows } from "../../../src/storage/bolt/mod.ts";
 import { seeds } from "../../harness/seeds.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 import {
@@ -135,6 +135,25 @@ describe("appending", () => {
     }
     expect(database.deadPages!).toBeGreaterThan(database.livePages!);
   });
+});
+
+test("an append keeps the pages of a bucket whose version is unchanged, and writes a changed one", async () => {
+  const random = new SimulatedRandom(3);
+  const name = Uint8Array.of(0x7a);
+  let database = await create(await openForWriting(newDisk(1)), appended(new Map(), new Map(), []));
+  const [first, second] = [successiveRows(random, 0, 2000), successiveRows(random, 0, 2000)];
+  const sizes: number[] = [];
+  for (const [round, rows] of [first, first, first, second, second].entries()) {
+    const growing = sourceOf(GROWING, successiveRows(random, 10 * round, 10));
+    const writer = await BoltWriter.append(database, growing, [bucketOfRows(name, rows)]);
+    await write(writer);
+    database = writer.written;
+    sizes.push(writer.writeSize);
+    const reopened = await BoltDatabase.open(database.file);
+    expect([reopened.damage, reopened.livePages]).toEqual([undefined, await reachablePages(reopened)]);
+    expect((await readAll(reopened)).get("z")).toEqual(rows);
+  }
+  expect(sizes.map((size) => size > sizes[0] / 2)).toEqual([true, false, false, true, false]);
 });
 
 describe("an append without room on the disk", () => {
