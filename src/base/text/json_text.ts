@@ -13,6 +13,9 @@ export function parseObject(text: string): Record<string, unknown> | undefined {
   return typeof value === "object" && value !== null ? value as Record<string, unknown> : undefined;
 }
 
+/** Deeper levels are not indented further, or the text would grow with the square of the depth. */
+const INDENTED_DEPTH_MAX = 32;
+
 /**
  * Indents JSON, or returns undefined if it is invalid. Only whitespace changes, because parsing and printing would
  * round large numbers.
@@ -29,7 +32,7 @@ export function indentedJson(text: string): string | undefined {
     const before = parts[at - 1];
     const isEmpty = isClosing && (before === "{" || before === "[");
     if (before === "," || before === "{" || before === "[" || isClosing) {
-      shown += isEmpty ? "" : `\n${"  ".repeat(depth)}`;
+      shown += isEmpty ? "" : `\n${"  ".repeat(Math.min(depth, INDENTED_DEPTH_MAX))}`;
     }
     shown += part === ":" ? ": " : part;
     if (isOpening) depth++;

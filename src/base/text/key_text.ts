@@ -21,31 +21,24 @@ export function escaped(bytes: Uint8Array): string {
 }
 
 export function keyText(key: Uint8Array): string {
-  let text = "";
-  for (let start = 0; start < key.length;) {
-    const { length, part } = longestText(key, start);
-    text += part.replaceAll("\\", "\\\\").replace(UNREADABLE, (char) => escaped(utf8(char)));
-    start += length;
-    if (start < key.length) text += escaped(key.subarray(start, ++start));
+  const whole = strictText(key);
+  if (whole !== undefined) return readable(whole);
+  const parts: string[] = [];
+  for (let offset = 0; offset < key.length;) {
+    const character = characterAt(key, offset);
+    parts.push(character === undefined ? escaped(key.subarray(offset, offset + 1)) : readable(character));
+    offset += character === undefined || key[offset] < 0x80 ? 1 : utf8(character).length;
   }
-  return text;
+  return parts.join("");
+}
+
+function readable(text: string): string {
+  return text.replaceAll("\\", "\\\\").replace(UNREADABLE, (char) => escaped(utf8(char)));
 }
 
 /** Escapes blanks that would not be seen, as in `theme\x20`. */
 export function withVisibleBlanks(text: string): string {
   return text.replace(UNSEEN, (blank) => escaped(utf8(blank)));
-}
-
-/** Decodes from `start` up to the first byte that is not valid UTF-8. */
-function longestText(key: Uint8Array, start: number): { length: number; part: string } {
-  const whole = strictText(key.subarray(start));
-  if (whole !== undefined) return { length: key.length - start, part: whole };
-  for (let end = start, part = "";;) {
-    const character = characterAt(key, end);
-    if (character === undefined) return { length: end - start, part };
-    part += character;
-    end += utf8(character).length;
-  }
 }
 
 export function keyBytes(text: string): Uint8Array {

@@ -13,5 +13,7 @@ export function strictText(bytes: Uint8Array): string | undefined {
 export function characterAt(bytes: Uint8Array, offset: number): string | undefined {
   const first = bytes[offset];
   if (first < 0x80) return String.fromCharCode(first);
+  // A failed decoding throws, which is too slow for every byte of binary data.
+  if (first < 0xc2 || first > 0xf4 || (bytes[offset + 1] & 0xc0) !== 0x80) return undefined;
   return strictText(bytes.subarray(offset, offset + (first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2)));
 }
