@@ -68,6 +68,13 @@ export function withinDescriptors(
   return { bytesMax, limits: { ...limits, connectionsMax: Math.min(connectionsMax, descriptorsMax) } };
 }
 
-export function tellConnectionRefused({ connections: { limit } }: Budget, log: Logger): void {
-  log.warn("too many connections; closed a new one", { limit });
+const CONNECTION_REFUSALS = {
+  total: "too many connections; closed a new one",
+  address: "too many connections from one address, which must leave the last ones to others; closed a new one",
+  guests: "too many connections without a known user, which must leave the last ones to users; closed a new one",
+} as const;
+
+export function tellConnectionRefused(budget: Budget, remoteAddress: string, log: Logger): void {
+  const { connections: { used, limit }, refusedConnectionLimit } = budget;
+  log.warn(CONNECTION_REFUSALS[refusedConnectionLimit], { "remote-addr": remoteAddress, connections: used, limit });
 }

@@ -66,7 +66,7 @@ export class ClientPort {
         security,
         namesUser,
         budget,
-        onConnectionRefused: () => tellConnectionRefused(budget, log),
+        onConnectionRefused: (remoteAddress) => tellConnectionRefused(budget, remoteAddress, log),
         passOn: (listener, detach) => fronts.tryTake(listener, detach),
       });
       return new ClientPort(server, fronts, security);

@@ -212,7 +212,7 @@ async function open(
       httpUrls: [],
       security,
       budget,
-      onConnectionRefused: () => tellConnectionRefused(budget, log),
+      onConnectionRefused: (remoteAddress) => tellConnectionRefused(budget, remoteAddress, log),
     });
   } catch (error) {
     if (!(error instanceof ListenError)) throw error;

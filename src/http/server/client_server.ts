@@ -48,7 +48,7 @@ export interface ClientUrls {
   /** The limits on clients, including their connections. Default: a budget that limits only memory. */
   readonly budget?: Budget;
   /** Called when a connection was closed because there were too many. */
-  readonly onConnectionRefused?: () => void;
+  readonly onConnectionRefused?: (remoteAddress: string) => void;
   /** On a front thread, called when a connection has closed. The core thread has admitted it, and counts it. */
   readonly onAdoptedClosed?: (remoteAddress: string) => void;
   /** Offers each admitted connection for a front thread. See `StreamAcceptor.passOn`. */
@@ -125,7 +125,7 @@ export class ClientServer {
     const limit = {
       tryConnect: (remoteAddress: string) => {
         const isTaken = budget.tryConnect(remoteAddress);
-        if (!isTaken) options.onConnectionRefused?.();
+        if (!isTaken) options.onConnectionRefused?.(remoteAddress);
         return isTaken;
       },
       disconnect: options.onAdoptedClosed ?? ((remoteAddress: string) => budget.disconnect(remoteAddress)),

@@ -121,6 +121,8 @@ const NO_LIMITS: Required<ClientLimits> = {
 };
 
 export class Pools {
+  /** The limit at which `tryConnect` has last refused a connection. */
+  refusedConnectionLimit: "total" | "address" | "guests" = "total";
   readonly limit: number;
   readonly limits: Required<ClientLimits>;
   readonly allowancePool: Pool;
@@ -307,6 +309,7 @@ export class Pools {
     // This check precedes the creation of an account, because a burst may be refused thousands of times a second.
     if (this.limits.hasGuests && !this.newcomers.hasUserAt(clientAddress(remoteAddress))) {
       if (!this.guests.hasRoomForNewcomer("unknown", 1)) {
+        this.refusedConnectionLimit = "guests";
         this.noteRefusal("connections");
         return false;
       }
@@ -318,6 +321,7 @@ export class Pools {
     address.connections.add(1);
     connections.add(1);
     if (isAdmitted) return true;
+    this.refusedConnectionLimit = connections.used > connections.limit ? "total" : "address";
     this.noteRefusal("connections");
     this.disconnect(remoteAddress);
     return false;

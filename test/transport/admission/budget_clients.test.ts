@@ -28,6 +28,14 @@ describe("connections", () => {
     expect(budget.tryConnect("10.0.0.9:1")).toBe(true);
   });
 
+  test("are refused at the address's share, or at the total limit", () => {
+    const budget = new Budget(undefined, { connectionsMax: 9 });
+    connectAll(budget, "10.0.0.1");
+    expect(budget.refusedConnectionLimit).toBe("address");
+    for (let host = 2; budget.tryConnect(`10.0.0.${host}:1`); host++);
+    expect([budget.refusedConnectionLimit, budget.connections.used]).toEqual(["total", 9]);
+  });
+
   test("of one user are bounded wherever they come from, and closed ones make room", () => {
     const budget = new Budget(undefined, { clientConnectionsMax: 2 });
     const [a, b, c] = [1, 2, 3].map((i) => budget.share(`10.0.0.${i}:1`));
