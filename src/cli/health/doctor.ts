@@ -9,6 +9,7 @@ import { certificateCondition, type Condition, condition, conditionOf } from "..
 import { about, type Finding, findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
 import { type ClientSettings, openSession, type Page, problemsOf, readPage } from "../../connection/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { harmlessJson } from "../../terminal/output/mod.ts";
 import { type EndpointStatus, findingsLines, isJson, styleOf, type Survey, survey } from "../overview/mod.ts";
 import { backupCondition, compactionCondition, mainThreadCondition, type Sample } from "./checklist.ts";
 import { complete } from "./overview.ts";
@@ -53,7 +54,7 @@ export async function examine(invocation: Invocation): Promise<number> {
     : has("warning")
     ? style.warn("No problems found, but see the warnings.")
     : style.good("No problems found.");
-  console.out(isForPrograms ? `${JSON.stringify({ findings: found })}\n` : `\n${outcome}\n`);
+  console.out(isForPrograms ? `${harmlessJson({ findings: found })}\n` : `\n${outcome}\n`);
   return has("problem") ? ExitCode.ERROR : ExitCode.SUCCESS;
 }
 

@@ -2,6 +2,7 @@
 
 import { findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
 import { badFeature } from "../../terminal/command_line/mod.ts";
+import { harmlessJson } from "../../terminal/output/mod.ts";
 import { backupJson } from "./backup_text.ts";
 import type { Survey } from "./survey.ts";
 
@@ -15,7 +16,7 @@ export function isJson(format: string): boolean {
 export function reportJson(survey: Survey): string {
   const { state, text, isServing, hasConflict } = summaryOf(survey);
   return `${
-    JSON.stringify({
+    harmlessJson({
       state,
       serving: isServing,
       conflict: hasConflict,

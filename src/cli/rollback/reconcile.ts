@@ -12,7 +12,7 @@ import {
 } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { ExitCode, failed, Interruption, type Invocation, readConfirmation } from "../../terminal/command_line/mod.ts";
-import { LiveLine } from "../../terminal/output/mod.ts";
+import { harmlessJson, LiveLine } from "../../terminal/output/mod.ts";
 import { refusal } from "../target.ts";
 import { commandLine } from "./arguments.ts";
 import { PlanFiles, type Task } from "./tasks.ts";
@@ -72,7 +72,7 @@ async function perform(run: Run): Promise<number> {
     if (flags.string("write-out") !== "json") return;
     const { baseRevision, summary } = plan;
     const planFile = outcome && files.path;
-    console.out(`${JSON.stringify({ baseRevision, plan: summary, obstacles, doubts, warnings, outcome, planFile })}\n`);
+    console.out(`${harmlessJson({ baseRevision, plan: summary, obstacles, doubts, warnings, outcome, planFile })}\n`);
   };
   if (obstacles.length > 0 || (doubts.length > 0 && !flags.boolean("dry-run"))) {
     printJson();

@@ -25,3 +25,8 @@ export function harmless(bytes: Uint8Array): string {
 function codeOf(code: number): string {
   return code < 0x100 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`;
 }
+
+/** Returns JSON in which the same characters are escaped. A parser reads the same values from it. */
+export function harmlessJson(value: unknown): string {
+  return JSON.stringify(value).replace(ACTIVE, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}

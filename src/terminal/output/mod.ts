@@ -15,7 +15,7 @@ export { type Display, displayOf } from "./display.ts";
 export { leaseIdText, quotedText } from "./go_text.ts";
 export type { AtEndpoint, Health, Kind, Responses } from "./responses.ts";
 export { type HashKv, printerOf, type SnapshotStatus } from "./printer.ts";
-export { harmless } from "./harmless.ts";
+export { harmless, harmlessJson } from "./harmless.ts";
 export { LiveLine } from "./live_line.ts";
 export { progressText, TransferProgress } from "./progress.ts";
 export { tableText } from "./table.ts";

@@ -8,8 +8,9 @@ import { type Change, Inspect, type KeyValue } from "../../../client/messages/mo
 import { Entry } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import type { Invocation } from "../../../terminal/command_line/mod.ts";
+import { harmlessJson } from "../../../terminal/output/mod.ts";
 import { differenceFields, differenceText, readDifference } from "./change_difference.ts";
-import { limitOf, openInspection, openListing, PAGE_MAX, show } from "./listing.ts";
+import { limitOf, openInspection, openListing, PAGE_MAX, showRows } from "./listing.ts";
 import { type Changes, prefixChanges } from "./prefix_changes.ts";
 import { entryFields, excerptOf } from "./value_text.ts";
 
@@ -21,10 +22,20 @@ export async function history(invocation: Invocation): Promise<void> {
   const session = isPrefix
     ? await openListing(invocation)
     : await openInspection(invocation, key, "`history --prefix` shows changes, without their times");
-  const { changes, more, compact_revision } = await (isPrefix ? prefixChanges : keyChanges)(session, key, limit);
-  if (flags.boolean("diff")) await showDifferences(session, invocation, changes);
-  else showChanges(session, invocation, changes);
-  if (changes.length === 0 && console.isOutputTerminal) {
+  const pages = isPrefix ? [await prefixChanges(session, key, limit)] : keyChanges(session, key, limit);
+  let [count, more, compact_revision] = [0, false, 0n];
+  /** Holds one page at a time, since all values of a key may not fit in memory. */
+  async function* changes(): AsyncGenerator<Change> {
+    for await (const page of pages) {
+      ({ more, compact_revision } = page);
+      count += page.changes.length;
+      yield* page.changes;
+    }
+  }
+  const isDifference = flags.boolean("diff");
+  if (session.display.format === "json") await showJson(session, invocation, changes());
+  else await (isDifference ? showDifferences : showChanges)(session, invocation, changes());
+  if (count === 0 && console.isOutputTerminal) {
     const subject = isPrefix ? `The prefix ${goQuoted(key)}` : goQuoted(key);
     console.error(`${subject} has ${compact_revision > 0n ? "no retained history" : "never existed"}.\n`);
   }
@@ -32,37 +43,52 @@ export async function history(invocation: Invocation): Promise<void> {
   else if (compact_revision > 0n) console.error(`Changes before revision ${compact_revision} have been compacted.\n`);
 }
 
-function showChanges(session: Session, { flags, console }: Invocation, changes: readonly Change[]): void {
-  const isPrefix = flags.boolean("prefix");
+async function showJson(session: Session, invocation: Invocation, changes: AsyncIterable<Change>): Promise<void> {
+  const { flags, console } = invocation;
   const revealsSecrets = flags.boolean("reveal");
-  const listed = changes.map((change) => ({
-    ...headOf(change),
-    ...change.is_delete ? isPrefix && keyField(change.kv!) : entryFields(change.kv!, revealsSecrets),
-  }));
-  const rows = listed.map(({ type, revision, time }, i) => [
-    String(revision),
-    time ?? "-",
-    type,
-    ...isPrefix ? [keyText(changes[i].kv!.key)] : [],
-    excerptOf(changes[i].kv!, revealsSecrets),
-  ]);
-  show(session, console, listed, ["revision", "time", "type", ...isPrefix ? ["key"] : [], "value"], rows);
+  const fieldsOf = async (change: Change): Promise<object> => {
+    const kv = change.kv!;
+    if (flags.boolean("diff")) {
+      return {
+        ...keyField(kv),
+        ...differenceFields(await session.checked(readDifference(session, change, revealsSecrets))),
+      };
+    }
+    if (!change.is_delete) return entryFields(kv, revealsSecrets);
+    return flags.boolean("prefix") ? keyField(kv) : {};
+  };
+  let separator = "[";
+  for await (const change of changes) {
+    console.out(separator + harmlessJson({ ...headOf(change), ...await fieldsOf(change) }));
+    separator = ",";
+  }
+  console.out(separator === "[" ? "[]\n" : "]\n");
 }
 
-async function showDifferences(session: Session, invocation: Invocation, changes: readonly Change[]): Promise<void> {
+async function showChanges(session: Session, invocation: Invocation, changes: AsyncIterable<Change>): Promise<void> {
   const { flags, console } = invocation;
-  const listed: object[] = [];
-  for (const change of changes) {
+  const isPrefix = flags.boolean("prefix");
+  const rows: string[][] = [];
+  for await (const change of changes) {
+    const { type, revision, time } = headOf(change);
+    const keys = isPrefix ? [keyText(change.kv!.key)] : [];
+    rows.push([String(revision), time ?? "-", type, ...keys, excerptOf(change.kv!, flags.boolean("reveal"))]);
+  }
+  showRows(session, console, ["revision", "time", "type", ...isPrefix ? ["key"] : [], "value"], rows);
+}
+
+async function showDifferences(
+  session: Session,
+  invocation: Invocation,
+  changes: AsyncIterable<Change>,
+): Promise<void> {
+  const { flags, console } = invocation;
+  for await (const change of changes) {
     const difference = await session.checked(readDifference(session, change, flags.boolean("reveal")));
     const head = headOf(change);
-    if (session.display.format === "json") {
-      listed.push({ ...head, ...keyField(change.kv!), ...differenceFields(difference) });
-      continue;
-    }
     const title = [head.revision, head.time ?? "-", head.type, keyText(change.kv!.key)].join("  ");
     console.out(`${title}\n${differenceText(difference, console.isOutputTerminal)}\n`);
   }
-  if (session.display.format === "json") console.out(`${JSON.stringify(listed)}\n`);
 }
 
 function headOf({ kv, is_delete, time_ms }: Change): { type: string; revision: number; time: string | null } {
@@ -73,20 +99,16 @@ function headOf({ kv, is_delete, time_ms }: Change): { type: string; revision: n
   };
 }
 
-async function keyChanges(session: Session, key: Uint8Array, limit: number): Promise<Changes> {
-  const changes: Change[] = [];
-  let more = true;
-  let compact_revision = 0n;
-  while (more && changes.length < limit) {
-    const page = await session.call(Inspect.history, {
-      key,
-      before_revision: changes.at(-1)?.kv?.mod_revision,
-      limit: BigInt(Math.min(Number(PAGE_MAX), limit - changes.length)),
-    });
-    changes.push(...page.changes);
-    ({ more, compact_revision } = page);
+async function* keyChanges(session: Session, key: Uint8Array, limit: number): AsyncGenerator<Changes> {
+  let before_revision: bigint | undefined;
+  for (let count = 0, more = true; more && count < limit;) {
+    const pageLimit = BigInt(Math.min(Number(PAGE_MAX), limit - count));
+    const page = await session.call(Inspect.history, { key, before_revision, limit: pageLimit });
+    count += page.changes.length;
+    before_revision = page.changes.at(-1)?.kv?.mod_revision ?? before_revision;
+    more = page.more;
+    yield page;
   }
-  return { changes, more, compact_revision };
 }
 
 /** Returns the key as the field `key` or `keyBase64`, as in the JSON form of an Entry. */

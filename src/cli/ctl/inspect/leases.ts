@@ -6,7 +6,7 @@ import { keyText } from "../../../base/text/key_text.ts";
 import { keysText, type Reader, readLease } from "../../../client/inspect/mod.ts";
 import { Inspect, type ListedLease } from "../../../client/messages/mod.ts";
 import { badArguments, failed, type Invocation } from "../../../terminal/command_line/mod.ts";
-import { leaseIdText } from "../../../terminal/output/mod.ts";
+import { harmlessJson, leaseIdText } from "../../../terminal/output/mod.ts";
 import { parseLeaseId } from "../numbers.ts";
 import { limitOf, openInspection, openListing, PAGE_MAX, readerOf, showTitled } from "./listing.ts";
 
@@ -73,7 +73,7 @@ async function showOne(invocation: Invocation, leaseId: bigint): Promise<void> {
   if (ttl < 0) throw failed(`lease ${id} does not exist; it may have expired or been revoked`);
   const keys = lease.keys.slice(0, limitOf(invocation)).map(keyText);
   if (session.display.format === "json") {
-    console.out(`${JSON.stringify({ id, ttl, grantedTtl, keyCount, keys, hasOtherKeys: isShared })}\n`);
+    console.out(`${harmlessJson({ id, ttl, grantedTtl, keyCount, keys, hasOtherKeys: isShared })}\n`);
   } else {
     const count = `${keyCount} ${keyCount === 1 ? "key" : "keys"}`;
     console.out(`lease ${id}: ${ttlText(ttl)} left of ${ttlText(grantedTtl)}, ${count}\n`);

@@ -6,7 +6,7 @@ import { Inspect, KV } from "../../../client/messages/mod.ts";
 import { EtcdError } from "../../../client/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
 import { badFeature, type Console, type Invocation } from "../../../terminal/command_line/mod.ts";
-import { alignLeft, alignRight, columnWidth, tableText } from "../../../terminal/output/mod.ts";
+import { alignLeft, alignRight, columnWidth, harmlessJson, tableText } from "../../../terminal/output/mod.ts";
 import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 
 /** The largest page that a member returns. */
@@ -47,8 +47,12 @@ export async function openInspection(invocation: Invocation, key: Uint8Array, in
   return keelson.session;
 }
 
-export function show({ display }: Session, console: Console, json: object, header: string[], rows: string[][]): void {
-  if (display.format === "json") return console.out(`${JSON.stringify(json)}\n`);
+export function show(session: Session, console: Console, json: object, header: string[], rows: string[][]): void {
+  if (session.display.format === "json") console.out(`${harmlessJson(json)}\n`);
+  else showRows(session, console, header, rows);
+}
+
+export function showRows({ display }: Session, console: Console, header: string[], rows: string[][]): void {
   if (display.format === "table") return console.out(tableText(header, rows));
   const widths = header.slice(0, -1).map((_, i) => columnWidth(rows.map((row) => row[i])));
   const padded = (cell: string, i: number) =>

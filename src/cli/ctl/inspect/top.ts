@@ -14,7 +14,7 @@ import {
   Interruption,
   type Invocation,
 } from "../../../terminal/command_line/mod.ts";
-import { alignRight, columnWidth } from "../../../terminal/output/mod.ts";
+import { alignRight, columnWidth, harmlessJson } from "../../../terminal/output/mod.ts";
 import { ENTER_SCREEN, inPlace, LEAVE_SCREEN } from "../../overview/mod.ts";
 import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 import { openListing } from "./listing.ts";
@@ -31,7 +31,7 @@ export async function top(invocation: Invocation): Promise<void> {
   const session = await openListing(invocation);
   const keelson = new KeelsonEndpoints(session, "its metrics count the calls of all clients together");
   const first = await session.checked(keelson.call((one) => measure(one, limit)));
-  if (session.display.format === "json") console.out(`${JSON.stringify(jsonOf(first))}\n`);
+  if (session.display.format === "json") console.out(`${harmlessJson(jsonOf(first))}\n`);
   else if (!console.isOutputTerminal || flags.boolean("once")) console.out(screenOf(first));
   else await follow(keelson, console, limit, first);
 }

@@ -14,6 +14,7 @@ import {
   type Invocation,
   readConfirmation,
 } from "../../../terminal/command_line/mod.ts";
+import { harmlessJson } from "../../../terminal/output/mod.ts";
 import { isJson } from "../../overview/mod.ts";
 import { readBytes, readPrefix, refuseDoubt } from "../../target.ts";
 import { readLimits, readName } from "./arguments.ts";
@@ -136,5 +137,5 @@ async function confirm(console: Console, { prefix, each }: Namespace, count: num
 }
 
 function printJson(console: Console, value: object): void {
-  console.out(`${JSON.stringify(value)}\n`);
+  console.out(`${harmlessJson(value)}\n`);
 }

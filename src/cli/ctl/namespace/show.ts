@@ -6,6 +6,7 @@ import { Namespaces } from "../../../client/messages/mod.ts";
 import { readTenants } from "../../../client/rollback/mod.ts";
 import { openSession } from "../../../connection/mod.ts";
 import { badArguments, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { harmlessJson } from "../../../terminal/output/mod.ts";
 import { expectArguments } from "../numbers.ts";
 import { isJson, shareConditions } from "../../overview/mod.ts";
 import { readBytes } from "../../target.ts";
@@ -22,7 +23,7 @@ export async function listNamespaces(invocation: Invocation): Promise<void> {
   const { namespaces } = response;
   const ignored = response.ignored.map(({ name, reason }) => ({ name: keyText(name), reason }));
   if (asJson) {
-    console.out(`${JSON.stringify({ namespaces: namespaces.map((one) => namespaceJson(one)), ignored })}\n`);
+    console.out(`${harmlessJson({ namespaces: namespaces.map((one) => namespaceJson(one)), ignored })}\n`);
     return;
   }
   console.out(namespaces.length === 0 ? "No namespaces\n" : listText(namespaces));
@@ -44,7 +45,7 @@ export async function getNamespace(invocation: Invocation): Promise<void> {
     children.push(...page.children);
   }
   const namespace = page.namespace!;
-  console.out(asJson ? `${JSON.stringify(namespaceJson(namespace, children))}\n` : namespaceText(namespace, children));
+  console.out(asJson ? `${harmlessJson(namespaceJson(namespace, children))}\n` : namespaceText(namespace, children));
   if (asJson) return;
   console.error(warningsText(namespace));
   const tenants = await readTenants((request) => callService(session, Namespaces.usage, request), new Uint8Array());
@@ -64,6 +65,6 @@ export async function showUsage(invocation: Invocation): Promise<void> {
   const tenants = found.tenants.filter(({ is_parent, usage }) => !is_parent || usage!.stored_bytes > 0n);
   if (asJson) {
     const named = tenants.map((tenant) => ({ name: keyText(tenant.name), ...tenantJson(tenant) }));
-    console.out(`${JSON.stringify({ tenants: named })}\n`);
+    console.out(`${harmlessJson({ tenants: named })}\n`);
   } else console.out(tenants.length === 0 ? "No tenant whose keys you may all read\n" : tenantsText(tenants));
 }
