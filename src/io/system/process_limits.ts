@@ -29,11 +29,12 @@ export function memoryLimit(): number {
 }
 
 /**
- * Returns the number of cores that the process may run on, or the quota of its cgroup if that is lower. It may be a
- * fraction.
+ * Returns the number of cores that the process may run on. The quota of its cgroup, which may be a fraction, lowers
+ * that. So does GOMAXPROCS, by which etcd's users cap its CPU; like Go, this ignores any value but a positive integer.
  */
-export function cpuLimit(): number {
-  return Math.min(availableParallelism(), cgroupCpuLimit(readOrEmpty));
+export function cpuLimit(maxProcs: string = process.env["GOMAXPROCS"] ?? ""): number {
+  const cap = /^0*[1-9]\d*$/.test(maxProcs) ? Number(maxProcs) : Infinity;
+  return Math.min(availableParallelism(), cgroupCpuLimit(readOrEmpty), cap);
 }
 
 /**

@@ -3,6 +3,7 @@ import { totalmem } from "node:os";
 import {
   cgroupCpuLimit,
   cgroupMemoryLimit,
+  cpuLimit,
   memoryLimit,
   reservableSize,
   shownMemorySize,
@@ -99,4 +100,15 @@ test("the tasks to spare are what the user's limit and the cgroup's leave", () =
     return spareTaskCount((path) => all[path] ?? "");
   };
   expect(["", "max\n", "100\n", "90\n"].map(spareWith)).toEqual([300, 300, 10, 1]);
+});
+
+test("GOMAXPROCS caps the cores, unless it is no positive integer", () => {
+  const all = cpuLimit("");
+  expect(["1", "0", "-1", "two", "100000"].map((text) => cpuLimit(text))).toEqual([
+    Math.min(1, all),
+    all,
+    all,
+    all,
+    all,
+  ]);
 });
