@@ -50,25 +50,15 @@ spec:
         {{- range .Values.extraArgs }}
         - {{ quote . }}
         {{- end }}
-      # A reference is atomic, so it states its defaults. Otherwise the stored object would differ from this one.
       env:
-        - name: POD_NAME
-          valueFrom: { fieldRef: { apiVersion: v1, fieldPath: metadata.name } }
-        {{- if not .Values.insecure }}
-        # A variable, so that commands run by `kubectl exec` use it too.
-        - name: KEELSON_SECRET_FILE
-          value: /etc/keelson/secret/secret
-        {{- else }}
-        - name: ALLOW_NONE_AUTHENTICATION
-          value: "yes"
+        {{- /* The last variable of a name replaces earlier ones, because server-side apply refuses a repeated name. */}}
+        {{- $variables := concat (include "keelson.variables" . | fromYamlArray) (.Values.extraEnv | default list) }}
+        {{- $last := dict }}
+        {{- range $position, $variable := $variables }}{{ $_ := set $last $variable.name $position }}{{ end }}
+        {{- range $position, $variable := $variables }}
+        {{- if eq (get $last $variable.name) $position }}
+        {{- toYaml (list $variable) | nindent 8 }}
         {{- end }}
-        {{- if not ((.Values.resources).limits).memory }}
-        # Without a limit the member sees the node's memory, but a pod that exceeds its request may be evicted.
-        - name: KEELSON_FRONT_THREADS_AUTO_BYTES
-          valueFrom: { resourceFieldRef: { resource: requests.memory, divisor: "1" } }
-        {{- end }}
-        {{- with .Values.extraEnv }}
-        {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- with .Values.backup.credentialsSecret }}
       envFrom:
@@ -254,6 +244,26 @@ true
 {{- end }}
 {{- with .Values.backup.restoreFrom }}
 - {{ printf "--restore-from=%s" . | quote }}
+{{- end }}
+{{- end -}}
+
+{{/* The chart's own variables. */}}
+{{- define "keelson.variables" -}}
+# A reference is atomic, so it states its defaults. Otherwise the stored object would differ from this one.
+- name: POD_NAME
+  valueFrom: { fieldRef: { apiVersion: v1, fieldPath: metadata.name } }
+{{- if not .Values.insecure }}
+# A variable, so that commands run by `kubectl exec` use it too.
+- name: KEELSON_SECRET_FILE
+  value: /etc/keelson/secret/secret
+{{- else }}
+- name: ALLOW_NONE_AUTHENTICATION
+  value: "yes"
+{{- end }}
+{{- if not ((.Values.resources).limits).memory }}
+# Without a limit the member sees the node's memory, but a pod that exceeds its request may be evicted.
+- name: KEELSON_FRONT_THREADS_AUTO_BYTES
+  valueFrom: { resourceFieldRef: { resource: requests.memory, divisor: "1" } }
 {{- end }}
 {{- end -}}
 
