@@ -32,7 +32,8 @@ export function handleProcessSignals(): void {
  * back, which unlike a handler also ends a server that hangs. PID 1 has no default action.
  */
 export async function handleServerSignals(): Promise<void> {
-  const { forbidCoreDumps } = await import("../io/system/mod.ts");
+  const { forbidCoreDumps, keepExitStatuses } = await import("../io/system/mod.ts");
+  await keepExitStatuses();
   if (await forbidCoreDumps() && process.pid !== 1) process.off("SIGQUIT", quit);
 }
 

@@ -57,6 +57,8 @@ export interface Libc {
   reapChildren?(keptPid: number): void;
   /** Moves this process into a session and a process group of its own (setsid). */
   startSession?(): number;
+  /** Sets the action of a signal to SIG_DFL or SIG_IGN. */
+  setSignalAction?(signal: number, action: "default" | "ignore"): void;
   /** Advises the kernel to load a range of the file into the page cache, or to drop it from there (posix_fadvise). */
   advise?(fd: number, advice: Advice, position: number, size: number): void;
   /** Swaps two paths atomically, with renameat2(RENAME_EXCHANGE). */
@@ -136,6 +138,9 @@ const ADVICE = { cache: 3, drop: 4 };
 /** RLIMIT_CORE */
 const CORE_SIZE_LIMIT = 4;
 
+/** SIG_DFL and SIG_IGN */
+const SIGNAL_ACTIONS = { default: 0n, ignore: 1n };
+
 const SET_CHILD_SUBREAPER = 36;
 /** waitid's P_ALL and P_PID, its options WEXITED | WNOHANG and WNOWAIT, and the layout of a 64-bit siginfo_t. */
 const ANY_CHILD = 0;
@@ -167,6 +172,7 @@ const LINUX_SYMBOLS = {
   prctl: [["i32", "u64", "u64", "u64", "u64"], "i32"],
   waitid: [["i32", "u32", "ptr", "i32"], "i32"],
   setsid: [[], "i32"],
+  signal: [["i32", "u64"], "u64"],
   __errno_location: [[], "ptr"],
 } satisfies Record<string, Signature>;
 
@@ -282,6 +288,7 @@ function linuxLibc(
       }
     },
     startSession: () => symbols.setsid() === -1 ? error() : 0,
+    setSignalAction: (signal, action) => void symbols.signal(signal, SIGNAL_ACTIONS[action]),
     duplicate: (fd) => symbols.fcntl(fd, DUPLICATE, null) as number,
     shutDown: (fd) => outcome(symbols.shutdown(fd, BOTH_DIRECTIONS)),
     exchangeNames(a, b) {

@@ -3,10 +3,10 @@
 import { Buffer } from "node:buffer";
 import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
-import { constants } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { attempt } from "../../../base/errors/attempt.ts";
 import { timerDelay } from "../../../base/time/timers.ts";
+import { ignoresSignal } from "../../../io/system/mod.ts";
 
 const POLL_MS = 50;
 /** Limits the search for processes that were started during the previous search. */
@@ -97,8 +97,7 @@ export class CommandProcesses {
 
 /** Whether the process ignores `signal`. Only Linux tells, so this is true elsewhere. */
 export function mayIgnore(pid: number, signal: NodeJS.Signals): boolean {
-  const mask = /^SigIgn:\s*(\w+)/m.exec(attempt(() => readFileSync(`/proc/${pid}/status`, "latin1")) ?? "")?.[1];
-  return mask === undefined || (BigInt(`0x${mask}`) >> BigInt(constants.signals[signal] - 1) & 1n) === 1n;
+  return ignoresSignal(pid, signal) ?? true;
 }
 
 export function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {

@@ -5,10 +5,10 @@ import { createInterface } from "node:readline";
 import { attempt } from "../../../base/errors/attempt.ts";
 import { type Libc, loadLibc } from "../../../io/system/mod.ts";
 import { CommandProcesses } from "./command_processes.ts";
-import { GUARD_NAME, lineOf, type Order, type Report, REPORT_DESCRIPTOR } from "./guard_protocol.ts";
+import { GUARD_NAME, lineOf, type Order, type Report, REPORT_DESCRIPTOR, type RunOrder } from "./guard_protocol.ts";
 import { Alarm } from "./lock_deadline.ts";
 import { handledSignals } from "./passed_signals.ts";
-import { type Environment, runCommand } from "./run_command.ts";
+import { runCommand } from "./run_command.ts";
 
 /** The interval at which adopted processes that have ended are reaped. SIGCHLD is left to the runtime. */
 const REAP_MS = 100;
@@ -34,7 +34,7 @@ export async function guardLock(): Promise<void> {
         processes = new CommandProcesses(Uint8Array.fromHex(order.key), libc && process.pid);
         break;
       case "run":
-        void runAsParent(order.command, order.environment, libc);
+        void runAsParent(order, libc);
         break;
       case "started":
         processes?.onStarted(order.pid);
@@ -47,7 +47,7 @@ export async function guardLock(): Promise<void> {
   processes?.kill();
 }
 
-async function runAsParent(command: readonly string[], environment: Environment, libc?: Libc): Promise<void> {
+async function runAsParent({ command, environment, ignored }: RunOrder, libc?: Libc): Promise<void> {
   let firstPid = 0;
   setInterval(() => libc?.reapChildren?.(firstPid), REAP_MS).unref();
   const problem = await runCommand(command, environment, (pid) => {
@@ -55,7 +55,7 @@ async function runAsParent(command: readonly string[], environment: Environment,
     libc?.startSession?.();
     report({ kind: "started", pid });
     firstPid = pid;
-  });
+  }, ignored);
   firstPid = 0;
   report({ kind: "ended", problem });
 }

@@ -10,12 +10,20 @@ export const GUARD_NAME = "lock-guard";
 
 export const REPORT_DESCRIPTOR = 3;
 
+export interface RunOrder {
+  readonly kind: "run";
+  readonly command: readonly string[];
+  readonly environment: Environment;
+  /** The signals that the command is to ignore. The guard has not inherited them. */
+  readonly ignored: readonly NodeJS.Signals[];
+}
+
 export type Order =
   /** The guard is to be the command's parent. It responds with "ready". */
   | { readonly kind: "adopt" }
   /** `key` is the lock's key in hexadecimal. */
   | { readonly kind: "watch"; readonly key: string }
-  | { readonly kind: "run"; readonly command: readonly string[]; readonly environment: Environment }
+  | RunOrder
   /** `lock` has started the command's first process itself. */
   | { readonly kind: "started"; readonly pid: number }
   /** When to kill the command, by the wall clock, which is the only one that both processes share. */

@@ -11,9 +11,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { loadLibc, ownCommand } from "../../../io/system/mod.ts";
+import { keepExitStatuses, loadLibc, ownCommand } from "../../../io/system/mod.ts";
 import { failed } from "../../../terminal/command_line/mod.ts";
 import { GUARD_NAME, lineOf, type Order, type Report, REPORT_DESCRIPTOR } from "./guard_protocol.ts";
+import { ignoredSignals } from "./ignored_signals.ts";
 import { type Environment, type Problem, runCommand } from "./run_command.ts";
 
 /** The command's exit status is lost with its parent. As after a signal, its processes are then asked to end. */
@@ -39,6 +40,7 @@ export class LockGuard {
 
   /** Call it before waiting for the lock, since an upgrade may replace the executable. Throws a CommandError. */
   static async start(): Promise<LockGuard> {
+    await keepExitStatuses();
     const [program, ...args] = ownCommand();
     // Deno cannot write to an inherited descriptor.
     const isParent = "Bun" in globalThis && (await loadLibc())?.becomeSubreaper !== undefined;
@@ -81,7 +83,7 @@ export class LockGuard {
         onStarted(pid);
       });
     }
-    this.#send({ kind: "run", command, environment });
+    this.#send({ kind: "run", command, environment, ignored: ignoredSignals() });
     for (let report = await this.#receive(); report !== undefined; report = await this.#receive()) {
       if (report.kind === "started") onStarted(report.pid);
       if (report.kind === "ended") return report.problem;

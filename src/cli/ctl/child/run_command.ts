@@ -2,7 +2,9 @@
 
 import type { ChildProcess } from "node:child_process";
 import { hasRawBytes } from "../../../base/text/raw_text.ts";
+import { keepExitStatuses } from "../../../io/system/mod.ts";
 import { spawnProgram } from "./batch_file.ts";
+import { ignoredSignals, ignoring } from "./ignored_signals.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -19,8 +21,10 @@ export async function runCommand(
   command: readonly string[],
   environment: Environment,
   onStarted?: (pid: number) => void,
+  ignored: readonly NodeJS.Signals[] = ignoredSignals(),
 ): Promise<Problem | undefined> {
-  const [program, ...args] = withRawBytes(command, environment);
+  const [program, ...args] = ignoring(ignored, withRawBytes(command, environment), environment);
+  await keepExitStatuses();
   let child: ChildProcess;
   try {
     child = spawnProgram(program, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...environment } });

@@ -106,13 +106,27 @@ test("a command handles the signals of lock, and decides its exit code", async (
   expect([await child.exited, read("seen")]).toEqual([7, "usr1\nterm"]);
 });
 
-test("under nohup, SIGHUP ends neither lock nor its command", async () => {
+test.each(["process", "group"])("under nohup, SIGHUP for the %s ends neither lock nor its command", async (what) => {
   const last = "while :; do sleep 0.1; done";
   const { child, ready } = await lock("nohup", "trap 'exit 7' TERM", { last, wrapper: ["nohup"] });
   await ready;
-  child.kill("SIGHUP");
+  process.kill(what === "group" ? -child.pid : child.pid, "SIGHUP");
   child.kill("SIGTERM");
   expect(await child.exited).toBe(7);
+});
+
+test.each([["default", "0"], ["ignore", "1"]])(
+  "with SIGHUP set to %s, the command ignores only that",
+  async (action, mask) => {
+    const wrapper = ["env", "--default-signal", `--${action}-signal=HUP`];
+    const { child, read } = await lock("mask", "grep SigIgn /proc/$$/status > seen", { last: "true", wrapper });
+    expect([await child.exited, read("seen")]).toEqual([0, `SigIgn:\t${mask.padStart(16, "0")}`]);
+  },
+);
+
+test.each([0, 3])("lock passes on exit status %d although its parent ignores SIGCHLD", async (code) => {
+  const { child } = await lock("unwaited", "true", { last: `exit ${code}`, wrapper: ["env", "--ignore-signal=CHLD"] });
+  expect(await child.exited).toBe(code);
 });
 
 test("a command that ends by itself may leave a daemon behind", async () => {
