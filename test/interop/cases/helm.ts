@@ -121,6 +121,13 @@ async function expectValuesToApply(release: Release): Promise<void> {
   }
 }
 
+async function expectEachVariableOnce(release: Release): Promise<void> {
+  const own = { name: "KEELSON_FRONT_THREADS_AUTO_BYTES", value: "4000000000" };
+  const extraEnv = [{ name: "A", value: "1" }, own, { name: "A", value: "2" }];
+  const [{ env }] = (await statefulSetOf(release, { extraEnv })).spec.template.spec.containers;
+  deepStrictEqual(env.filter(({ name }: { name: string }) => name === "A" || name === own.name), extraEnv.slice(1));
+}
+
 async function expectReadinessTiming(release: Release): Promise<void> {
   const every = (seconds: number) => ({ periodSeconds: seconds, timeoutSeconds: seconds });
   const readiness = { periodSeconds: 2, timeoutSeconds: 9, failureThreshold: 4 };
@@ -261,6 +268,7 @@ export const helmChart: Case = {
     await release.expectRefusal({ image: { digest: "abc" } }, /digest/);
     await expectValuesToApply(release);
     await expectReadinessTiming(release);
+    await expectEachVariableOnce(release);
     await expectNoIdsAsSubchart(context, release);
     await expectJobs(release);
     await release.expectRefusal({ backup: { verifySchedule: "@daily" } }, /need backup.url/);
