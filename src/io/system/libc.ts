@@ -16,6 +16,8 @@ import { openWindowsCalls, type WindowsCalls } from "./windows/calls.ts";
  * means that this system does not support the call.
  */
 export interface Libc {
+  /** On Linux, the name under which the library can be opened for further functions. */
+  readonly path?: string;
   /** Reserves `[0, size)` and extends the file to it. */
   fallocate(fd: number, size: number): number;
   /** Replaces `fallocate` on systems without it. Reserves blocks for extending the file by `size` bytes. */
@@ -198,6 +200,7 @@ async function openLibc(platform: string): Promise<Libc | undefined> {
   if (platform === "linux") {
     return await openFirst(LINUX_LIBRARIES, LINUX_SYMBOLS, async (symbols, readNumber, path) => ({
       ...linuxLibc(symbols, readNumber),
+      path,
       readCached: await openCachedRead(path),
     }));
   }

@@ -14,8 +14,7 @@ import type { Readable } from "node:stream";
 import { keepExitStatuses, loadLibc, ownCommand } from "../../../io/system/mod.ts";
 import { failed } from "../../../terminal/command_line/mod.ts";
 import { GUARD_NAME, lineOf, type Order, type Report, REPORT_DESCRIPTOR } from "./guard_protocol.ts";
-import { ignoredSignals } from "./ignored_signals.ts";
-import { type Environment, type Problem, runCommand } from "./run_command.ts";
+import { type Environment, ignoredSignals, type Problem, runCommand } from "./run_command.ts";
 
 /** The command's exit status is lost with its parent. As after a signal, its processes are then asked to end. */
 const GUARD_LOST: Problem = {

@@ -1,10 +1,9 @@
 /** Runs the command of `lock` or `watch`. */
 
-import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import { hasRawBytes } from "../../../base/text/raw_text.ts";
-import { keepExitStatuses } from "../../../io/system/mod.ts";
+import { type Ending, ignoresSignal, keepExitStatuses, spawnIgnoring, type Started } from "../../../io/system/mod.ts";
 import { spawnProgram } from "./batch_file.ts";
-import { ignoredSignals, ignoring } from "./ignored_signals.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -16,6 +15,13 @@ export interface Problem {
   readonly isSignal?: true;
 }
 
+/** The signals that the command of etcdctl ignores if etcdctl does, as under `nohup`. */
+const INHERITED: readonly NodeJS.Signals[] = ["SIGHUP", "SIGTSTP", "SIGTTIN", "SIGTTOU"];
+
+export function ignoredSignals(): NodeJS.Signals[] {
+  return INHERITED.filter((signal) => ignoresSignal("self", signal));
+}
+
 /** Runs a program with this process's stdout and stderr. Returns undefined if it exits with 0. */
 export async function runCommand(
   command: readonly string[],
@@ -23,23 +29,28 @@ export async function runCommand(
   onStarted?: (pid: number) => void,
   ignored: readonly NodeJS.Signals[] = ignoredSignals(),
 ): Promise<Problem | undefined> {
-  const [program, ...args] = ignoring(ignored, withRawBytes(command, environment), environment);
+  const words = withRawBytes(command, environment);
   await keepExitStatuses();
-  let child: ChildProcess;
+  let child: Started;
   try {
-    child = spawnProgram(program, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...environment } });
+    child = await (ignored.length > 0 ? spawnIgnoring(ignored, words, environment) : start(words, environment));
   } catch (error) {
     return startProblem(command[0], error as Error);
   }
-  if (child.pid !== undefined) onStarted?.(child.pid);
-  return await new Promise<Problem | undefined>((resolve) => {
-    child.once("error", (error) => resolve(startProblem(command[0], error)));
-    child.once("exit", (code, signal) => {
-      if (code === 0) resolve(undefined);
-      else if (signal !== null) resolve({ message: `signal: ${signal}`, exitCode: 1, isSignal: true });
-      else resolve({ message: `exit status ${code}`, exitCode: code! });
-    });
-  });
+  onStarted?.(child.pid);
+  const [code, signal] = await child.ended;
+  if (code === 0) return undefined;
+  if (signal !== null) return { message: `signal: ${signal}`, exitCode: 1, isSignal: true };
+  return { message: `exit status ${code}`, exitCode: code! };
+}
+
+async function start([program, ...args]: readonly string[], environment: Environment): Promise<Started> {
+  const child = spawnProgram(program, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...environment } });
+  if (child.pid === undefined) throw (await once(child, "error"))[0];
+  return {
+    pid: child.pid,
+    ended: new Promise<Ending>((resolve) => child.once("exit", (...ending) => resolve(ending))),
+  };
 }
 
 function startProblem(program: string, error: NodeJS.ErrnoException): Problem {

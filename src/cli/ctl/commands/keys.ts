@@ -156,13 +156,6 @@ export const KEY_COMMANDS: readonly Command[] = [{
   summary: "Kills the command of a `lock` that has died",
   run: async () => (await import("../child/mod.ts")).guardLock(),
 }, {
-  name: "__exec",
-  isHidden: true,
-  argumentsUsage: "<signals> <path> <command>...",
-  summary: "Runs a command that ignores signals",
-  run: async ({ arguments: words, console }) =>
-    (await import("../child/mod.ts")).execIgnoring(words, console.environment),
-}, {
   name: "elect",
   group: CONCURRENCY,
   argumentsUsage: "<election-name> [proposal]",

@@ -124,6 +124,15 @@ test.each([["default", "0"], ["ignore", "1"]])(
   },
 );
 
+test.each([
+  ["exit 3", 3],
+  ["kill -TERM $$", 1],
+  ["[ $(readlink /proc/$$/fd/0) = /dev/null ] && [ ! -e /proc/$$/fd/3 ]", 0],
+])("under nohup, the command `%s` makes lock exit with %d", async (last, code) => {
+  const { child } = await lock("ending", "true", { last, wrapper: ["nohup"] });
+  expect(await child.exited).toBe(code);
+});
+
 test.each([0, 3])("lock passes on exit status %d although its parent ignores SIGCHLD", async (code) => {
   const { child } = await lock("unwaited", "true", { last: `exit ${code}`, wrapper: ["env", "--ignore-signal=CHLD"] });
   expect(await child.exited).toBe(code);

@@ -1,0 +1,103 @@
+/** Starts a program that ignores some signals. Both runtimes reset every signal in a child, so this calls libc. */
+
+import { constants } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
+import { getSystemErrorName } from "node:util";
+import { utf8 } from "../../base/bytes.ts";
+import { loadLibc } from "./libc.ts";
+import { addressTaker, type Library, openLibrary, type Signature } from "./library.ts";
+import { setSignalAction } from "./signal_actions.ts";
+
+const SYMBOLS = {
+  posix_spawnattr_init: [["ptr"], "i32"],
+  posix_spawnattr_setflags: [["ptr", "i32"], "i32"],
+  posix_spawnattr_setsigdefault: [["ptr", "ptr"], "i32"],
+  posix_spawn_file_actions_init: [["ptr"], "i32"],
+  posix_spawn_file_actions_addopen: [["ptr", "i32", "ptr", "i32", "u32"], "i32"],
+  posix_spawn_file_actions_addclose: [["ptr", "i32"], "i32"],
+  posix_spawn_file_actions_destroy: [["ptr"], "i32"],
+  posix_spawnp: [["ptr", "ptr", "ptr", "ptr", "ptr", "ptr"], "i32"],
+  waitpid: [["i32", "ptr", "i32"], "i32"],
+} satisfies Record<string, Signature>;
+type Symbols = Library<keyof typeof SYMBOLS>;
+
+/** More than the size of posix_spawnattr_t, posix_spawn_file_actions_t and sigset_t, in glibc and in musl. */
+const STRUCT_SIZE = 512;
+/** POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK. The mask of initialized attributes is empty. */
+const RESET_SIGNALS = 4 | 8;
+const POINTER_SIZE = 8;
+/** WNOHANG */
+const NO_HANG = 1;
+/** The runtime does not know of the child, so its end is polled for, at intervals that grow up to this. */
+const POLL_MS_MAX = 50;
+
+/** How a program has ended, in the terms of a ChildProcess. */
+export type Ending = readonly [code: number | null, signal: NodeJS.Signals | null];
+
+export interface Started {
+  readonly pid: number;
+  readonly ended: Promise<Ending>;
+}
+
+let opening: Promise<Symbols> | undefined;
+
+/**
+ * Starts `command` with this process's stdout and stderr. This process then ignores the signals too. It works only on
+ * Linux, and rejects with an error that has a `code` if the program cannot be executed.
+ */
+export async function spawnIgnoring(
+  ignored: readonly NodeJS.Signals[],
+  command: readonly string[],
+  environment: Readonly<Record<string, string | undefined>>,
+): Promise<Started> {
+  const libc = await (opening ??= loadLibc().then((found) => openLibrary(found!.path!, SYMBOLS)));
+  const addressOf = await addressTaker();
+  await setSignalAction(ignored, "ignore");
+  const [attributes, actions] = [new Uint8Array(STRUCT_SIZE), new Uint8Array(STRUCT_SIZE)];
+  libc.posix_spawnattr_init(attributes);
+  libc.posix_spawnattr_setflags(attributes, RESET_SIGNALS);
+  libc.posix_spawnattr_setsigdefault(attributes, allSignalsExcept(ignored));
+  libc.posix_spawn_file_actions_init(actions);
+  libc.posix_spawn_file_actions_addopen(actions, 0, utf8("/dev/null\0"), 0, 0);
+  // Bun marks inherited descriptors as close-on-exec only from 4 on.
+  libc.posix_spawn_file_actions_addclose(actions, 3);
+  const variables = Object.entries(environment).flatMap(([name, text]) => text === undefined ? [] : `${name}=${text}`);
+  const [argv, envp] = [command, variables].map((texts) => stringArray(texts, addressOf));
+  const pid = new Int32Array(1);
+  const errno = libc.posix_spawnp(pid, utf8(`${command[0]}\0`), actions, attributes, argv, envp) as number;
+  libc.posix_spawn_file_actions_destroy(actions);
+  if (errno === 0) return { pid: pid[0], ended: untilEnded(libc, pid[0]) };
+  const code = getSystemErrorName(-errno);
+  throw Object.assign(new Error(`cannot execute it (${code})`), { code });
+}
+
+function allSignalsExcept(signals: readonly NodeJS.Signals[]): Uint8Array {
+  const set = new Uint8Array(STRUCT_SIZE).fill(0xff);
+  for (const bit of signals.map((signal) => constants.signals[signal] - 1)) set[bit >> 3] &= ~(1 << (bit & 7));
+  return set;
+}
+
+/** Returns a null-terminated array of pointers, followed by the strings that they point to. */
+function stringArray(texts: readonly string[], addressOf: (bytes: Uint8Array) => number): Uint8Array {
+  const strings = texts.map((text) => utf8(`${text}\0`));
+  let at = (strings.length + 1) * POINTER_SIZE;
+  // An array on an explicit buffer does not move.
+  const bytes = new Uint8Array(new ArrayBuffer(strings.reduce((size, { length }) => size + length, at)));
+  const pointers = new BigUint64Array(bytes.buffer, 0, strings.length);
+  for (const [index, string] of strings.entries()) {
+    pointers[index] = BigInt(addressOf(bytes) + at);
+    bytes.set(string, at);
+    at += string.length;
+  }
+  return bytes;
+}
+
+async function untilEnded(libc: Symbols, pid: number): Promise<Ending> {
+  // A status that cannot be read counts as the exit code 255.
+  const status = Int32Array.of(0xff00);
+  for (let ms = 1; libc.waitpid(pid, status, NO_HANG) === 0; ms = Math.min(POLL_MS_MAX, ms + 1)) await delay(ms);
+  const number = status[0] & 0x7f;
+  if (number === 0) return [status[0] >> 8, null];
+  const name = Object.entries(constants.signals).find(([, value]) => value === number)?.[0];
+  return [null, (name ?? String(number)) as NodeJS.Signals];
+}
