@@ -1,5 +1,6 @@
 /** Refuses a flag or a variable that concerns access, TLS, auditing or the backup, if a configuration file overrides it. */
 
+import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { attempt } from "../../base/errors/attempt.ts";
 import { SLIPS } from "../../terminal/command_line/mod.ts";
@@ -22,6 +23,8 @@ export function refuseOverridden(flags: Settings, environment: Environment, sett
     settings.isSet(name) || flags.isSet(name) || variableNames(name).some((variable) => environment[variable]);
   for (const flag of FLAGS) {
     const { name } = flag;
+    // Clients read the secret's variable too, so an operator's shell may name a personal copy.
+    if (name === "secret-file" && settings.isSet(name) && !flags.isSet(name)) continue;
     const given = flags.isSet(name)
       ? { setting: `--${name}`, value: flags.value(name) }
       : variableOf(flag, environment);
@@ -38,14 +41,23 @@ export function refuseOverridden(flags: Settings, environment: Environment, sett
 function variableOf(flag: Flag, environment: Environment): Given | undefined {
   const setting = variableNames(flag.name).find((variable) => environment[variable]);
   const value = setting && attempt(() => readValue(flag, environment[setting]!));
-  if (setting === undefined || value === undefined || isDeepStrictEqual(value, defaultValue(flag))) return undefined;
+  if (setting === undefined || value === undefined) return undefined;
+  if (isDeepStrictEqual(value, defaultValue(flag)) || environment[setting] === flag.etcdDefault) return undefined;
   return { setting, value };
 }
 
 function isLost({ name, kind }: Flag, value: FlagValue, settings: Settings): boolean {
-  if (SENSITIVE_FLAGS.includes(name)) return !isDeepStrictEqual(value, settings.value(name));
+  if (SENSITIVE_FLAGS.includes(name)) {
+    return !isDeepStrictEqual(effectOf(name, value), effectOf(name, settings.value(name)));
+  }
   // A listener's scheme decides whether it has TLS. With a secret, the default listeners have it too.
   if (kind !== "urls" || !name.startsWith("listen-") || settings.isSet("secret-file")) return false;
   const hasTls = (url: string): boolean => /^(?:https|unixs):/.test(url);
-  return (value as readonly string[]).every(hasTls) && !settings.list(name).every(hasTls);
+  const urls = value as readonly string[];
+  return urls.some(hasTls) && settings.list(name).some((url) => !hasTls(url) && !urls.includes(url));
+}
+
+/** One file can be named by different paths. */
+function effectOf(name: string, value: FlagValue): FlagValue {
+  return name.endsWith("-file") && typeof value === "string" && value !== "" ? resolve(value) : value;
 }

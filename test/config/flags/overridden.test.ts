@@ -25,12 +25,21 @@ test.each<[string, string[], Record<string, string>, string]>([
   ["", [], { KEELSON_BACKUP_TO: "file:///b" }, "KEELSON_BACKUP_TO is ignored"],
   ["backup-to: file:///b", [], { KEELSON_BACKUP_RETENTION: "720h" }, "KEELSON_BACKUP_RETENTION is ignored"],
   ["listen-client-urls: http://0.0.0.0:2379", ["--listen-client-urls=https://0.0.0.0:2379"], {}, "listen-client-urls"],
+  [
+    "listen-client-urls: http://0.0.0.0:2379",
+    ["--listen-client-urls=https://0.0.0.0:2379,http://127.0.0.1:2379"],
+    {},
+    "urls",
+  ],
 ])("the file %j refuses %j and %j", (file, args, environment, text) => {
   expect(() => start(file, args, environment)).toThrow(text);
 });
 
 test.each<[string, string, string[], Record<string, string>]>([
   ["the same value", "client-crl-file: crl.pem", ["--client-crl-file=crl.pem"], {}],
+  ["another path of the same file", "client-crl-file: ./crl.pem", [`--client-crl-file=${process.cwd()}//crl.pem`], {}],
+  ["etcd's defaults", "name: a", [], { ETCD_CORS: "*", ETCD_HOST_WHITELIST: "*" }],
+  ["a client's secret", "secret-file: /etc/secret", [], { KEELSON_SECRET_FILE: "/home/copy" }],
   ["Debian's unit", "name: a", [], { ETCD_NAME: "host", ETCD_DATA_DIR: "/var/lib/etcd/default" }],
   ["an image's listener", "name: a", ["--listen-client-urls=http://0.0.0.0:2379"], {}],
   ["an image's defaults", "client-transport-security: { client-cert-auth: true }", [], {
