@@ -125,7 +125,7 @@ async function expectEachVariableOnce(release: Release): Promise<void> {
   const own = { name: "KEELSON_FRONT_THREADS_AUTO_BYTES", value: "4000000000" };
   const extraEnv = [{ name: "A", value: "1" }, own, { name: "A", value: "2" }];
   const [{ env }] = (await statefulSetOf(release, { extraEnv })).spec.template.spec.containers;
-  deepStrictEqual(env.filter(({ name }: { name: string }) => name === "A" || name === own.name), extraEnv.slice(1));
+  deepStrictEqual(env?.filter(({ name }) => name === "A" || name === own.name), extraEnv.slice(1));
 }
 
 async function expectReadinessTiming(release: Release): Promise<void> {
