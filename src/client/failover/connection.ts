@@ -51,6 +51,8 @@ export class Connection implements Transport, Link {
    * trust must also expire while the process is paused.
    */
   #trustedUntilMs = -Infinity;
+  /** Carries hedged copies, since the pool of `transport` may hold more connections to a silent member. */
+  #spare: Transport | undefined;
 
   constructor(transport: Transport, supervisor: Supervisor) {
     this.transport = transport;
@@ -85,7 +87,8 @@ export class Connection implements Transport, Link {
 
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
     const supervisor = this.#supervisor;
-    const begin = (each: CallListener) => this.transport.open(path, headers, each);
+    const begin = (each: CallListener, isCopy = false) =>
+      (isCopy && (this.#spare ??= this.transport.another?.()) || this.transport).open(path, headers, each);
     if (!supervisor.hasChoice) return begin(listener);
     const sinceMs = this.usedMs = supervisor.now();
     // A new connection starts out trusted, because its handshake will show whether the member responds.
@@ -207,5 +210,6 @@ export class Connection implements Transport, Link {
     this.role = "closed";
     this.endSuspicion();
     this.transport.close();
+    this.#spare?.close();
   }
 }

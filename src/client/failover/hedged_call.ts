@@ -17,7 +17,7 @@ export interface HedgedCall extends TransportCall {
 
 /** Opens a repeatable unary call that can be hedged. `onOvertaken` is called if a copy responds first. */
 export function openHedged(
-  open: (listener: CallListener) => TransportCall,
+  open: (listener: CallListener, isCopy: boolean) => TransportCall,
   listener: CallListener,
   onOvertaken: () => void,
 ): HedgedCall {
@@ -41,7 +41,7 @@ export function openHedged(
         const isIgnored = isCopy && call.hedge && error && isInterruption(error);
         if (!isIgnored) win().onEnd(error);
       },
-    });
+    }, isCopy);
   };
   const first = attempt(false);
   const call: HedgedCall = {
