@@ -1,9 +1,14 @@
-/** Starts a program that ignores some signals. Both runtimes reset every signal in a child, so this calls libc. */
+/**
+ * Starts a program through libc. The runtimes reset every signal in a child, and cannot pass bytes that are not UTF-8.
+ * Bun also reports the exit code 0 after a real-time signal.
+ */
 
 import { constants } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { getSystemErrorName } from "node:util";
 import { utf8 } from "../../base/bytes.ts";
+import { rawBytes } from "../../base/text/raw_text.ts";
+import { timerDelay } from "../../base/time/timers.ts";
 import { loadLibc } from "./libc.ts";
 import { addressTaker, type Library, openLibrary, type Signature } from "./library.ts";
 import { setSignalAction } from "./signal_actions.ts";
@@ -42,15 +47,21 @@ export interface Started {
 let opening: Promise<Symbols> | undefined;
 
 /**
- * Starts `command` with this process's stdout and stderr. This process then ignores the signals too. It works only on
- * Linux, and rejects with an error that has a `code` if the program cannot be executed.
+ * Starts `command` with this process's stdout and stderr, and with the signals `ignored`, which this process then
+ * ignores too. Resolves to undefined except on Linux, and rejects if the program cannot be executed.
  */
-export async function spawnIgnoring(
-  ignored: readonly NodeJS.Signals[],
+export async function posixSpawn(
   command: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
-): Promise<Started> {
-  const libc = await (opening ??= loadLibc().then((found) => openLibrary(found!.path!, SYMBOLS)));
+  ignored: readonly NodeJS.Signals[],
+): Promise<Started | undefined> {
+  const path = (await loadLibc())?.path;
+  if (path === undefined) return undefined;
+  const variables = Object.entries(environment).flatMap(([name, text]) => text === undefined ? [] : `${name}=${text}`);
+  if ([...command, ...variables].some((text) => text.includes("\0"))) {
+    throw new Error("an argument or a variable contains a zero byte");
+  }
+  const libc = await (opening ??= openLibrary(path, SYMBOLS));
   const addressOf = await addressTaker();
   await setSignalAction(ignored, "ignore");
   const [attributes, actions] = [new Uint8Array(STRUCT_SIZE), new Uint8Array(STRUCT_SIZE)];
@@ -61,10 +72,9 @@ export async function spawnIgnoring(
   libc.posix_spawn_file_actions_addopen(actions, 0, utf8("/dev/null\0"), 0, 0);
   // Bun marks inherited descriptors as close-on-exec only from 4 on.
   libc.posix_spawn_file_actions_addclose(actions, 3);
-  const variables = Object.entries(environment).flatMap(([name, text]) => text === undefined ? [] : `${name}=${text}`);
   const [argv, envp] = [command, variables].map((texts) => stringArray(texts, addressOf));
   const pid = new Int32Array(1);
-  const errno = libc.posix_spawnp(pid, utf8(`${command[0]}\0`), actions, attributes, argv, envp) as number;
+  const errno = libc.posix_spawnp(pid, rawBytes(`${command[0]}\0`), actions, attributes, argv, envp) as number;
   libc.posix_spawn_file_actions_destroy(actions);
   if (errno === 0) return { pid: pid[0], ended: untilEnded(libc, pid[0]) };
   const code = getSystemErrorName(-errno);
@@ -79,7 +89,7 @@ function allSignalsExcept(signals: readonly NodeJS.Signals[]): Uint8Array {
 
 /** Returns a null-terminated array of pointers, followed by the strings that they point to. */
 function stringArray(texts: readonly string[], addressOf: (bytes: Uint8Array) => number): Uint8Array {
-  const strings = texts.map((text) => utf8(`${text}\0`));
+  const strings = texts.map((text) => rawBytes(`${text}\0`));
   let at = (strings.length + 1) * POINTER_SIZE;
   // An array on an explicit buffer does not move.
   const bytes = new Uint8Array(new ArrayBuffer(strings.reduce((size, { length }) => size + length, at)));
@@ -95,7 +105,9 @@ function stringArray(texts: readonly string[], addressOf: (bytes: Uint8Array) =>
 async function untilEnded(libc: Symbols, pid: number): Promise<Ending> {
   // A status that cannot be read counts as the exit code 255.
   const status = Int32Array.of(0xff00);
-  for (let ms = 1; libc.waitpid(pid, status, NO_HANG) === 0; ms = Math.min(POLL_MS_MAX, ms + 1)) await delay(ms);
+  for (let ms = 1; libc.waitpid(pid, status, NO_HANG) === 0; ms = Math.min(POLL_MS_MAX, ms + 1)) {
+    await delay(timerDelay(ms));
+  }
   const number = status[0] & 0x7f;
   if (number === 0) return [status[0] >> 8, null];
   const name = Object.entries(constants.signals).find(([, value]) => value === number)?.[0];

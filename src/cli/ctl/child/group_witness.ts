@@ -5,6 +5,7 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { ignoresSignal } from "../../../io/system/mod.ts";
 
 interface Witness {
   readonly child: ChildProcess;
@@ -35,7 +36,9 @@ export class GroupWitness {
 }
 
 function startWitness(): Witness {
-  const child = spawn("/bin/sh", ["-c", "ulimit -c 0; exec cat"], { stdio: ["pipe", "pipe", "ignore"] });
+  // `lock` would not notice that a hangup which it ignores has ended the witness.
+  const trap = ignoresSignal("self", "SIGHUP") ? "trap '' HUP; " : "";
+  const child = spawn("/bin/sh", ["-c", `${trap}ulimit -c 0; exec cat`], { stdio: ["pipe", "pipe", "ignore"] });
   const ended = new Promise<NodeJS.Signals | null>((resolve) => {
     child.once("exit", (_, signal) => resolve(signal));
     child.once("error", () => resolve(null));

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { hasRawBytes } from "../../../base/text/raw_text.ts";
-import { type Ending, ignoresSignal, keepExitStatuses, spawnIgnoring, type Started } from "../../../io/system/mod.ts";
+import { type Ending, ignoresSignal, keepExitStatuses, posixSpawn, type Started } from "../../../io/system/mod.ts";
 import { spawnProgram } from "./batch_file.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -15,8 +15,8 @@ export interface Problem {
   readonly isSignal?: true;
 }
 
-/** The signals that the command of etcdctl ignores if etcdctl does, as under `nohup`. */
-const INHERITED: readonly NodeJS.Signals[] = ["SIGHUP", "SIGTSTP", "SIGTTIN", "SIGTTOU"];
+/** The signals that the command of etcdctl ignores if etcdctl does, as under `nohup`. `lock` handles SIGINT. */
+const INHERITED: readonly NodeJS.Signals[] = ["SIGHUP", "SIGINT", "SIGTSTP", "SIGTTIN", "SIGTTOU"];
 
 export function ignoredSignals(): NodeJS.Signals[] {
   return INHERITED.filter((signal) => ignoresSignal("self", signal));
@@ -29,11 +29,10 @@ export async function runCommand(
   onStarted?: (pid: number) => void,
   ignored: readonly NodeJS.Signals[] = ignoredSignals(),
 ): Promise<Problem | undefined> {
-  const words = withRawBytes(command, environment);
   await keepExitStatuses();
   let child: Started;
   try {
-    child = await (ignored.length > 0 ? spawnIgnoring(ignored, words, environment) : start(words, environment));
+    child = await posixSpawn(command, environment, ignored) ?? await spawnByRuntime(command, environment);
   } catch (error) {
     return startProblem(command[0], error as Error);
   }
@@ -44,7 +43,8 @@ export async function runCommand(
   return { message: `exit status ${code}`, exitCode: code! };
 }
 
-async function start([program, ...args]: readonly string[], environment: Environment): Promise<Started> {
+async function spawnByRuntime(command: readonly string[], environment: Environment): Promise<Started> {
+  const [program, ...args] = withRawBytes(command, environment);
   const child = spawnProgram(program, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...environment } });
   if (child.pid === undefined) throw (await once(child, "error"))[0];
   return {

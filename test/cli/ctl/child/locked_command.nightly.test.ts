@@ -133,6 +133,20 @@ test.each([
   expect(await child.exited).toBe(code);
 });
 
+test("after an ignored hangup, a signal to the group still reaches the command once", async () => {
+  const traps = "trap 'echo usr1 >> seen' USR1; trap 'echo usr2 >> seen' USR2";
+  const { child, ready, read } = await lock("once", traps, { last: LOOP, wrapper: ["nohup"] });
+  await ready;
+  process.kill(-child.pid, "SIGHUP");
+  process.kill(-child.pid, "SIGUSR1");
+  await until(() => read("seen") !== "");
+  child.kill("SIGUSR2");
+  await until(() => read("seen").includes("usr2"));
+  expect(read("seen")).toBe("usr1\nusr2");
+  child.kill("SIGTERM");
+  await child.exited;
+});
+
 test.each([0, 3])("lock passes on exit status %d although its parent ignores SIGCHLD", async (code) => {
   const { child } = await lock("unwaited", "true", { last: `exit ${code}`, wrapper: ["env", "--ignore-signal=CHLD"] });
   expect(await child.exited).toBe(code);

@@ -11,6 +11,14 @@ test.each([
   expect(problem).toEqual({ message: expect.stringMatching(/^exec: "/), exitCode: 1 });
 });
 
+test.if(process.platform === "linux")("a command that a real-time signal kills has failed", async () => {
+  expect(await runCommand(["/bin/sh", "-c", "kill -34 $$"], {})).toEqual({
+    message: "signal: 34",
+    exitCode: 1,
+    isSignal: true,
+  });
+});
+
 test("no argument of a batch file can end its quotes or its line", () => {
   expect(batchLine(["C:\\job.cmd", "", "a&b", '"&b', "a b\\"])).toBe('C:\\job.cmd "" "a&b" """&b" "a b\\\\"');
   expect(() => batchLine(["job.cmd", "a\nb"])).toThrow("line break");
