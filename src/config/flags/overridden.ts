@@ -1,10 +1,12 @@
 /** Refuses a flag or a variable that concerns access, TLS, auditing or the backup, if a configuration file overrides it. */
 
+import { realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { attempt } from "../../base/errors/attempt.ts";
 import { SLIPS } from "../../terminal/command_line/mod.ts";
-import { type Environment, neededFlagOf, variableNames } from "./environment.ts";
+import { type Environment, neededFlagOf, variableName, variableNames } from "./environment.ts";
 import { fileKey } from "./file_keys.ts";
 import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
 import type { Settings } from "./settings.ts";
@@ -28,11 +30,11 @@ export function refuseOverridden(flags: Settings, environment: Environment, sett
     const given = flags.isSet(name)
       ? { setting: `--${name}`, value: flags.value(name) }
       : variableOf(flag, environment);
-    if (given === undefined || !isMeant(neededFlagOf(name) ?? name) || !isLost(flag, given.value, settings)) continue;
+    if (given === undefined || !isMeant(neededFlagOf(name) ?? name) || !isLost(flag, given, settings)) continue;
     const result = settings.isSet(name) ? `with the file's ${name}` : `without --${name}`;
     throw new Error(
       `${given.setting} ${SLIPS.overridden}, so the member would run ${result}: ` +
-        `set ${fileKey(name)!.join(".")} in the configuration file, or remove it`,
+        `set ${fileKey(name)!.join(".")} in the configuration file to the same value, or remove it`,
     );
   }
 }
@@ -40,24 +42,36 @@ export function refuseOverridden(flags: Settings, environment: Environment, sett
 /** Images set many variables to their defaults, and scripts use some names for values of their own. Neither counts. */
 function variableOf(flag: Flag, environment: Environment): Given | undefined {
   const setting = variableNames(flag.name).find((variable) => environment[variable]);
-  const value = setting && attempt(() => readValue(flag, environment[setting]!));
-  if (setting === undefined || value === undefined) return undefined;
+  if (setting === undefined) return undefined;
+  const value = attempt(() => readValue(flag, environment[setting]!));
+  if (value === undefined) {
+    const isForeign = flag.isOwn && setting !== variableName(flag.name);
+    return isForeign || !SENSITIVE_FLAGS.includes(flag.name) ? undefined : { setting, value: environment[setting]! };
+  }
   if (isDeepStrictEqual(value, defaultValue(flag)) || environment[setting] === flag.etcdDefault) return undefined;
   return { setting, value };
 }
 
-function isLost({ name, kind }: Flag, value: FlagValue, settings: Settings): boolean {
+function isLost({ name, kind }: Flag, { setting, value }: Given, settings: Settings): boolean {
   if (SENSITIVE_FLAGS.includes(name)) {
     return !isDeepStrictEqual(effectOf(name, value), effectOf(name, settings.value(name)));
   }
-  // A listener's scheme decides whether it has TLS. With a secret, the default listeners have it too.
-  if (kind !== "urls" || !name.startsWith("listen-") || settings.isSet("secret-file")) return false;
-  const hasTls = (url: string): boolean => /^(?:https|unixs):/.test(url);
+  if (kind !== "urls" || !name.startsWith("listen-")) return false;
   const urls = value as readonly string[];
+  // Packages set the variables of listeners to loopback addresses, so only a flag counts as a restriction.
+  if (
+    setting === `--${name}` && urls.length > 0 && urls.every(isLoopbackEndpoint) &&
+    !settings.list(name).every(isLoopbackEndpoint)
+  ) return true;
+  // A listener's scheme decides whether it has TLS. With a secret, the default listeners have it too.
+  if (settings.isSet("secret-file")) return false;
+  const hasTls = (url: string): boolean => /^(?:https|unixs):/.test(url);
   return urls.some(hasTls) && settings.list(name).some((url) => !hasTls(url) && !urls.includes(url));
 }
 
-/** One file can be named by different paths. */
-function effectOf(name: string, value: FlagValue): FlagValue {
-  return name.endsWith("-file") && typeof value === "string" && value !== "" ? resolve(value) : value;
+/** One file can have several paths, and the order of a list has no effect. */
+function effectOf(name: string, value: FlagValue): unknown {
+  if (Array.isArray(value)) return new Set(value);
+  if (!name.endsWith("-file") || typeof value !== "string" || value === "") return value;
+  return attempt(() => realpathSync(value)) ?? resolve(value);
 }

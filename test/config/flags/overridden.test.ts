@@ -31,6 +31,8 @@ test.each<[string, string[], Record<string, string>, string]>([
     {},
     "urls",
   ],
+  ["listen-client-urls: http://0.0.0.0:2379", ["--listen-client-urls=http://127.0.0.1:2379"], {}, "listen-client-urls"],
+  ["", [], { ETCD_CLIENT_CERT_AUTH: "yes" }, "ETCD_CLIENT_CERT_AUTH is ignored"],
 ])("the file %j refuses %j and %j", (file, args, environment, text) => {
   expect(() => start(file, args, environment)).toThrow(text);
 });
@@ -39,7 +41,11 @@ test.each<[string, string, string[], Record<string, string>]>([
   ["the same value", "client-crl-file: crl.pem", ["--client-crl-file=crl.pem"], {}],
   ["another path of the same file", "client-crl-file: ./crl.pem", [`--client-crl-file=${process.cwd()}//crl.pem`], {}],
   ["etcd's defaults", "name: a", [], { ETCD_CORS: "*", ETCD_HOST_WHITELIST: "*" }],
-  ["a client's secret", "secret-file: /etc/secret", [], { KEELSON_SECRET_FILE: "/home/copy" }],
+  ["a client's secret", "secret-file: /etc/secret", [], { KEELSON_SECRET_FILE: "personal-copy" }],
+  ["another order", "client-cert-allowed-cn: [a, b]", ["--client-cert-allowed-cn=b,a"], {}],
+  ["a package's listener", "listen-client-urls: http://0.0.0.0:2379", [], {
+    ETCD_LISTEN_CLIENT_URLS: "http://127.0.0.1:2379",
+  }],
   ["Debian's unit", "name: a", [], { ETCD_NAME: "host", ETCD_DATA_DIR: "/var/lib/etcd/default" }],
   ["an image's listener", "name: a", ["--listen-client-urls=http://0.0.0.0:2379"], {}],
   ["an image's defaults", "client-transport-security: { client-cert-auth: true }", [], {
