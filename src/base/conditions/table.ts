@@ -266,7 +266,7 @@ export const MEMBER_ROWS = {
   OIDC_KEYS_EMPTY: [
     "problem",
     "refuses every OIDC token, because the provider's key set has no usable signing key",
-    "publish a signing key; the member reads the set again every 5s",
+    "publish a signing key, or correct --auth-oidc-jwks; the member reads the set again every 5s",
   ],
   OIDC_KEYS_STALE: ["warning", "cannot reload the OIDC signing keys, so it refuses tokens of newer keys", OIDC_REMEDY],
   SECRET_UNENFORCED: [

@@ -120,7 +120,8 @@ export class ProviderKeys {
           this.#keys = keys;
         }
         this.#text = text;
-        log.info("loaded the OIDC signing keys", { "key-ids": this.#keys.map(({ id }) => id) });
+        if (this.#keys.length === 0) log.warn("the OIDC key set has no usable signing key; refusing every OIDC token");
+        else log.info("loaded the OIDC signing keys", { "key-ids": this.#keys.map(({ id }) => id) });
       }
       this.#hasFailed = false;
     } catch (error) {
