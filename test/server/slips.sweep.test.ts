@@ -43,8 +43,12 @@ test("`config` warns of an empty variable, a short retention, and own flags that
   expect(config(["--backup-to=s3://bucket", "--backup-retention=1m"]).error).toContain("--backup-retention of only 1m");
   const file = join(host.directory, "member.yaml");
   writeFileSync(file, "backup-to: s3://bucket\n");
-  const { code, error } = config(["--config-file", file, "--backup-interval=1s", "--backup-to=s3://bucket"]);
-  expect([code, error.match(/--\S+ is ignored/g)]).toEqual([0, ["--backup-interval is ignored"]]);
+  const { code, error } = config(["--config-file", file, "--scrub-interval=48h", "--backup-to=s3://bucket"]);
+  expect([code, error.match(/--\S+ is ignored/g)]).toEqual([0, ["--scrub-interval is ignored"]]);
+  expect(config(["--config-file", file, "--backup-interval=1s"])).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("--backup-interval is ignored"),
+  });
 }, 30_000);
 
 test.each([
