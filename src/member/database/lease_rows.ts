@@ -1,8 +1,7 @@
 /** The `lease` bucket: captured leases, put in the order of their keys a step at a time, however many there are. */
 
-import { MergeSort } from "../../base/merge_sort.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { type LeaseRecord, type LeaseSnapshot, writeLease } from "../../state/lease/mod.ts";
+import { type LeaseRecord, type LeaseSnapshot, SortedLeases, writeLease } from "../../state/lease/mod.ts";
 import type { RowCursor } from "../../storage/bolt/mod.ts";
 
 const KEY_SIZE = 8;
@@ -10,48 +9,19 @@ const KEY_SIZE = 8;
 const VALUE_SIZE_MAX = 33;
 
 export class LeaseRows {
-  readonly #snapshot: LeaseSnapshot;
-  readonly #leases: LeaseRecord[] = [];
-  /** The high and low 32 bits of each lease ID. They are unsigned, because the bucket's keys sort as uint64. */
-  readonly #high: Uint32Array;
-  readonly #low: Uint32Array;
-  readonly #order: Int32Array;
-  #nextSlot = 0;
-  #sort: MergeSort | undefined;
+  readonly #sorted: SortedLeases;
 
   constructor(snapshot: LeaseSnapshot) {
-    this.#snapshot = snapshot;
-    this.#high = new Uint32Array(snapshot.count);
-    this.#low = new Uint32Array(snapshot.count);
-    this.#order = new Int32Array(snapshot.count);
+    this.#sorted = new SortedLeases(snapshot);
   }
 
   /** Does one step of about `budget` leases. Returns true once the rows are sorted. */
   prepare(budget: number): boolean {
-    if (this.#sort !== undefined) return this.#sort.step(budget);
-    const leases = this.#leases;
-    const high = this.#high;
-    const low = this.#low;
-    const end = Math.min(this.#snapshot.endSlot, this.#nextSlot + budget);
-    for (let slot = this.#nextSlot; slot < end; slot++) {
-      const lease = this.#snapshot.at(slot);
-      if (lease === undefined) continue;
-      high[leases.length] = Number((lease.id >> 32n) & 0xffffffffn);
-      low[leases.length] = Number(lease.id & 0xffffffffn);
-      this.#order[leases.length] = leases.length;
-      leases.push(lease);
-    }
-    this.#nextSlot = end;
-    if (end < this.#snapshot.endSlot) return false;
-    this.#sort = new MergeSort(
-      this.#order.subarray(0, leases.length),
-      (a, b) => high[a] === high[b] ? low[a] - low[b] : high[a] - high[b],
-    );
-    return this.#sort.isDone;
+    return this.#sorted.step(budget);
   }
 
   open(): RowCursor {
-    return new LeaseCursor(this.#leases, this.#sort!.sorted);
+    return new LeaseCursor(this.#sorted.leases, this.#sorted.order);
   }
 }
 

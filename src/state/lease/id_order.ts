@@ -4,26 +4,19 @@
  */
 
 import { partitionPoint } from "../../base/binary_search.ts";
-import { MergeSort } from "../../base/merge_sort.ts";
 import type { LeaseSnapshot } from "./snapshot.ts";
+import { SortedLeases } from "./sorted_leases.ts";
 
 /** An order is replaced after this many grants and revocations, because each page visits them. */
 const CHANGES_MAX = 10_000;
 
 export class IdOrder {
-  readonly #snapshot: LeaseSnapshot;
-  readonly #ids: BigUint64Array;
-  readonly #order: Int32Array;
+  readonly #sorted: SortedLeases;
   readonly #granted: bigint[] = [];
   #changeCount = 0;
-  #count = 0;
-  #nextSlot = 0;
-  #sort: MergeSort | undefined = undefined;
 
   constructor(snapshot: LeaseSnapshot) {
-    this.#snapshot = snapshot;
-    this.#ids = new BigUint64Array(snapshot.count);
-    this.#order = new Int32Array(snapshot.count);
+    this.#sorted = new SortedLeases(snapshot);
   }
 
   get isOutdated(): boolean {
@@ -41,31 +34,19 @@ export class IdOrder {
 
   /** Works for about `budget` leases or comparisons. Returns whether the IDs are sorted. */
   step(budget: number): boolean {
-    if (this.#sort !== undefined) return this.#sort.step(budget);
-    const ids = this.#ids;
-    const end = Math.min(this.#snapshot.endSlot, this.#nextSlot + budget);
-    for (let slot = this.#nextSlot; slot < end; slot++) {
-      const lease = this.#snapshot.at(slot);
-      if (lease === undefined) continue;
-      ids[this.#count] = lease.id;
-      this.#order[this.#count] = this.#count++;
-    }
-    this.#nextSlot = end;
-    if (end < this.#snapshot.endSlot) return false;
-    this.#sort = new MergeSort(this.#order, (a, b) => ids[a] < ids[b] ? -1 : 1);
-    return this.#sort.isDone;
+    return this.#sorted.step(budget);
   }
 
   /** Yields each ID above `after` once, including those of leases that were revoked since. `step` must have finished. */
   *after(after: bigint): Generator<bigint, void> {
-    const ids = this.#ids;
-    const order = this.#order;
+    const { leases, order } = this.#sorted;
+    const idOf = (index: number): bigint => BigInt.asUintN(64, leases[index].id);
     let last = BigInt.asUintN(64, after);
     const granted = BigUint64Array.from(this.#granted).sort();
-    let old = partitionPoint(order, (index) => ids[index] <= last);
+    let old = partitionPoint(order, (index) => idOf(index) <= last);
     for (let added = 0; old < order.length || added < granted.length;) {
-      const isOld = added === granted.length || (old < order.length && ids[order[old]] <= granted[added]);
-      const id = isOld ? ids[order[old++]] : granted[added++];
+      const isOld = added === granted.length || (old < order.length && idOf(order[old]) <= granted[added]);
+      const id = isOld ? idOf(order[old++]) : granted[added++];
       if (id > last) yield BigInt.asIntN(64, last = id);
     }
   }

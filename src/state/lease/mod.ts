@@ -16,7 +16,8 @@
  *
  * 6. No call takes long, however many leases or keys there are. Work that grows with their number is done in steps.
  *
- * Read: lease, record, snapshot, id_order, table, attachments, schedule, promotion, revocation, listing, lessor.
+ * Read: lease, record, snapshot, sorted_leases, id_order, table, attachments, schedule, promotion, revocation, listing,
+ * lessor.
  */
 export { LEASE_TTL_MAX } from "./lease.ts";
 export { LEASE_CHECKPOINTS_MAX, LEASE_EXPIRED_MAX, type LeaseStatus, Lessor, type LessorOptions } from "./lessor.ts";
@@ -24,3 +25,4 @@ export { decodeLease, type LeaseRecord, writeLease } from "./record.ts";
 export { LeaseListing } from "./listing.ts";
 export { type LeaseCheckpoint } from "./schedule.ts";
 export { type LeaseSnapshot } from "./snapshot.ts";
+export { SortedLeases } from "./sorted_leases.ts";
