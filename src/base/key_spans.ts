@@ -12,6 +12,12 @@ export function singleSpan(key: Uint8Array): KeySpan {
   return { start: key, end: successor(key) };
 }
 
+/** The keys that a request selects by `key` and `rangeEnd`. */
+export function rangeSpan(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
+  if (rangeEnd.length === 0) return singleSpan(key);
+  return { start: key, end: isFromKey(rangeEnd) ? undefined : rangeEnd };
+}
+
 /** All keys that begin with `prefix`. */
 export function prefixSpan(prefix: Uint8Array): KeySpan {
   const end = prefixEnd(prefix);

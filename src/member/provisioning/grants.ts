@@ -1,8 +1,8 @@
 /** Compares the grants that users and roles have with those that are declared, and describes them. */
 
-import { compareBytes, equalBytes, isFromKey, latin1, prefixEnd, successor, utf8 } from "../../base/bytes.ts";
+import { compareBytes, equalBytes, isFromKey, latin1, prefixEnd, utf8 } from "../../base/bytes.ts";
 import { keyText, shellWord } from "../../base/text/key_text.ts";
-import { type AuthStore, type Permission, PermissionType, ROOT } from "../../state/auth/mod.ts";
+import { type AuthStore, endOf, type Permission, PermissionType, ROOT } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";
 
 /** A role has a permission, or a user has a role. */
@@ -48,10 +48,9 @@ export function isWithinRole(auth: AuthStore, role: string, permission: Permissi
 
 /** Whether `held` adds nothing to `wide`. It is then not worth revoking, and may be what `wide` should have been. */
 function covers(wide: Permission, held: Permission): boolean {
-  const endOf = ({ key, rangeEnd }: Permission): Uint8Array => rangeEnd.length === 0 ? successor(key) : rangeEnd;
-  const end = endOf(held);
+  const [wideEnd, heldEnd] = [endOf(wide), endOf(held)];
   return wide.type === held.type && compareBytes(wide.key, held.key) <= 0 &&
-    (isFromKey(wide.rangeEnd) || (!isFromKey(end) && compareBytes(end, endOf(wide)) <= 0));
+    (wideEnd === undefined || (heldEnd !== undefined && compareBytes(heldEnd, wideEnd) <= 0));
 }
 
 /** All permissions are compared after each change of a user or role. Making their IDs would take most of that time. */

@@ -22,6 +22,6 @@
  */
 export { type AuthError, AuthRecordError } from "./errors.ts";
 export type { KeySpan } from "../../base/key_spans.ts";
-export { failsToReduce, type Permission, PermissionType } from "./permission.ts";
+export { endOf, failsToReduce, type Permission, PermissionType } from "./permission.ts";
 export { NAME_SIZE_MAX, type User } from "./record.ts";
 export { type AuthRecords, AuthStore, NO_USER, type Requester, ROOT } from "./store.ts";

@@ -1,5 +1,5 @@
 import { compareBytes, isFromKey } from "../../base/bytes.ts";
-import { singleSpan } from "../../base/key_spans.ts";
+import { rangeSpan } from "../../base/key_spans.ts";
 import type { Handles } from "../../base/handles.ts";
 import type { WatchCancelRequest, WatchCreateRequest } from "../../gen/fields/etcdserverpb.ts";
 import { WATCH_CHORE_WATCHERS } from "./limits.ts";
@@ -146,10 +146,7 @@ export class WatchStream {
    * like one whose revision is compacted.
    */
   #resumeRevisionOf(key: Uint8Array, rangeEnd: Uint8Array): number {
-    const span = rangeEnd.length === 0
-      ? singleSpan(key)
-      : { start: key, end: isFromKey(rangeEnd) ? undefined : rangeEnd };
-    return this.#hub.mayHaveJustChanged(span) ? -Infinity : this.#hub.revision;
+    return this.#hub.mayHaveJustChanged(rangeSpan(key, rangeEnd)) ? -Infinity : this.#hub.revision;
   }
 
   has(watchId: bigint): boolean {

@@ -4,8 +4,8 @@
  * tokens, only by asking.
  */
 
-import { isFromKey, successor } from "../../../base/bytes.ts";
 import { type Interval, IntervalTree } from "../../../base/interval_tree.ts";
+import { rangeSpan } from "../../../base/key_spans.ts";
 import { PROXY_CACHE_SIZE_MAX, PROXY_CACHED_RANGE_SIZE_MAX, PROXY_CACHED_RANGES_MAX } from "./limits.ts";
 import { rangeQueryId, type RangeRequest } from "../../../base/range_request.ts";
 
@@ -69,7 +69,7 @@ export class RangeCache {
     this.#remove(id);
     const size = response.length + 3 * id.length;
     if (size > PROXY_CACHED_RANGE_SIZE_MAX) return;
-    const interval = revision <= 0 ? intervalOf(request.key.slice(), request.rangeEnd.slice()) : undefined;
+    const interval = revision <= 0 ? rangeSpan(request.key.slice(), request.rangeEnd.slice()) : undefined;
     this.#cached.set(id, { untilMs: askedMs + CACHE_TTL_MS, size, response: response.slice(), revision, interval });
     if (interval !== undefined) {
       const { start, end } = interval;
@@ -89,7 +89,7 @@ export class RangeCache {
     this.#changeRevision = Math.max(this.#changeRevision, revision);
     const touched: Set<string>[] = [];
     if (rangeEnd.length === 0) this.#present.stab(key, 0, key.length, touched);
-    else this.#present.overlapping(intervalOf(key, rangeEnd), touched);
+    else this.#present.overlapping(rangeSpan(key, rangeEnd), touched);
     for (const ids of touched) for (const id of [...ids]) this.#remove(id);
   }
 
@@ -109,9 +109,4 @@ export class RangeCache {
     sameKeys.delete(id);
     if (sameKeys.size === 0) this.#present.delete(start, end);
   }
-}
-
-function intervalOf(key: Uint8Array, rangeEnd: Uint8Array): Interval {
-  if (rangeEnd.length === 0) return { start: key, end: successor(key) };
-  return { start: key, end: isFromKey(rangeEnd) ? undefined : rangeEnd };
 }
