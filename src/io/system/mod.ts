@@ -28,7 +28,7 @@ export { type Libc, loadLibc } from "./libc.ts";
 export { dropStartupCode, forbidCoreDumps, lockMemory, residentSize } from "./memory.ts";
 export { cpuLimit, memoryLimit, readOrEmpty, reservableSize, spareTaskCount } from "./process_limits.ts";
 export { type Ending, posixSpawn, type Started } from "./posix_spawn.ts";
-export { ignoresSignal, keepExitStatuses } from "./signal_actions.ts";
+export { ignoredAmong, ignoresSignal, keepExitStatuses } from "./signal_actions.ts";
 export { openJournal, type SendToJournal } from "./journal.ts";
 export {
   adoptConnection,

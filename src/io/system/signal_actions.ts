@@ -4,11 +4,16 @@ import { constants } from "node:os";
 import { loadLibc } from "./libc.ts";
 import { readOrEmpty } from "./process_limits.ts";
 
-/** Whether the process ignores `signal`. Only Linux tells, so this is undefined elsewhere. */
-export function ignoresSignal(pid: number | "self", signal: NodeJS.Signals): boolean | undefined {
+/** Returns those of `signals` that the process ignores. Only Linux tells, so this is undefined elsewhere. */
+export function ignoredAmong(pid: number | "self", signals: readonly NodeJS.Signals[]): NodeJS.Signals[] | undefined {
   const mask = /^SigIgn:\s*(\w+)/m.exec(readOrEmpty(`/proc/${pid}/status`))?.[1];
   if (mask === undefined) return undefined;
-  return (BigInt(`0x${mask}`) >> BigInt(constants.signals[signal] - 1) & 1n) === 1n;
+  return signals.filter((signal) => (BigInt(`0x${mask}`) >> BigInt(constants.signals[signal] - 1) & 1n) === 1n);
+}
+
+/** Like `ignoredAmong`, for one signal. */
+export function ignoresSignal(pid: number | "self", signal: NodeJS.Signals): boolean | undefined {
+  return ignoredAmong(pid, [signal])?.includes(signal);
 }
 
 export async function setSignalAction(signals: readonly NodeJS.Signals[], action: "default" | "ignore"): Promise<void> {

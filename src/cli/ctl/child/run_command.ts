@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { hasRawBytes } from "../../../base/text/raw_text.ts";
-import { type Ending, ignoresSignal, keepExitStatuses, posixSpawn, type Started } from "../../../io/system/mod.ts";
+import { type Ending, ignoredAmong, keepExitStatuses, posixSpawn, type Started } from "../../../io/system/mod.ts";
 import { spawnProgram } from "./batch_file.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -19,7 +19,7 @@ export interface Problem {
 const INHERITED: readonly NodeJS.Signals[] = ["SIGHUP", "SIGINT", "SIGTSTP", "SIGTTIN", "SIGTTOU"];
 
 export function ignoredSignals(): NodeJS.Signals[] {
-  return INHERITED.filter((signal) => ignoresSignal("self", signal));
+  return ignoredAmong("self", INHERITED) ?? [];
 }
 
 /** Runs a program with this process's stdout and stderr. Returns undefined if it exits with 0. */
