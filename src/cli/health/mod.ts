@@ -19,7 +19,7 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
     "If the cluster has an autopilot, also shows its last actions and refusals.\n" +
     "The exit code is 1 if the cluster has no leader, cannot take a put, or has data in conflict,\n" +
     "if its backup belongs to another cluster or has vanished,\n" +
-    "or if a member refuses its users file for a doubtful prefix.",
+    "or if a member holds back the revocations of its users file until an operator acts.",
   flags: [{ name: "watch", kind: "bool", usage: "refresh every second until Ctrl-C" }],
   run: async (invocation) => (await import("./status.ts")).showStatus(invocation),
 }, {
