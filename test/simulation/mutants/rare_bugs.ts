@@ -38,6 +38,6 @@ export const RARE_BUGS: Readonly<Record<string, RareBug>> = {
   "leave-the-data-on-a-departing-member": { seed: 6, testFile: DECISIONS },
   "be-ready-with-a-lagging-wal": { seed: 34, testFile: STALLED_DISK },
   "without-unused": { seed: 14, testFile: VERDICT },
-  "without-copied": { seed: 23, testFile: VERDICT },
+  "without-copied": { seed: 6, testFile: VERDICT },
   "without-removed": { seed: 4, testFile: VERDICT },
 };
