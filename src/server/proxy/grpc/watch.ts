@@ -193,8 +193,8 @@ class WatchSession implements ProgressListener {
 
   /**
    * As a member does, ends the stream so that its client resumes with a current JWT, and first sends progress to the
-   * watchers that would otherwise resume at a compacted revision. If the cluster does not respond in time, only the new
-   * watcher is refused.
+   * watchers that would otherwise resume wrongly. If the cluster does not respond in time, only the new watcher is
+   * refused.
    */
   #endForNewToken(token: string, { revision, cancelReason }: WatchMessage): void {
     const watchers = [...this.#watchers.values()];
@@ -257,7 +257,7 @@ class WatchSession implements ProgressListener {
     if (!message.isCreated) return this.send(new SharedResponse(message.body), watcher.idField);
     // The proxy has recreated the watcher with the original call's token. If that is refused, end the stream, because
     // only the client can get a new token.
-    if (isTokenError(cancellationOf(message.cancelReason))) return this.#endForRefusedToken();
+    if (isTokenError(cancellationOf(message.cancelReason))) return this.#endForRefusedToken(watcher);
     this.respond({ watch_id: watcher.id, canceled: true, cancel_reason: message.cancelReason });
   }
 
@@ -321,11 +321,8 @@ class WatchSession implements ProgressListener {
     const watchers = [...this.#watchers.values()].filter((each) => !isEnding || each.resumeRevision < compactRevision);
     if (this.#unconfirmed.size > 0) return false;
     if (!watchers.every((watcher) => this.#group.hasSent(watcher, message.revision))) return false;
-    const response = new SharedResponse(message.body);
-    if (isEnding) {
-      for (const watcher of watchers) this.send(response, watcher.idField);
-      this.fail(REAUTHENTICATE);
-    } else if (this.#awaitsProgress) this.send(response, idField(NO_WATCHER));
+    if (isEnding) this.#endForToken(REAUTHENTICATE, compactRevision);
+    else if (this.#awaitsProgress) this.send(new SharedResponse(message.body), idField(NO_WATCHER));
     this.#awaitsProgress = false;
     return true;
   }
@@ -354,30 +351,34 @@ class WatchSession implements ProgressListener {
   }
 
   fail(error: EtcdError): void {
-    if (error.reason === "WATCH_TOKEN_ENDED") this.#prepareResumption(Number(error.metadata.compactRevision));
+    // Just before the member has ended the upstream stream for its token, it has advanced the watchers' feeds.
+    if (error.reason === "WATCH_TOKEN_ENDED") this.#endForToken(error, Number(error.metadata.compactRevision));
+    else this.call.abort(asRpcError(error));
+  }
+
+  /** Ends the stream so that its client resumes with another token. `compactRevision` is 0 if it is unknown. */
+  #endForToken(error: EtcdError, compactRevision: number): void {
+    for (const watcher of this.#watchers.values()) this.#prepareResumption(watcher, compactRevision);
     this.call.abort(asRpcError(error));
   }
 
-  /**
-   * Sends progress to the watchers that would otherwise resume at a compacted revision. The member has advanced their
-   * feeds just before it ended the upstream stream.
-   */
-  #prepareResumption(compactRevision: number): void {
+  /** Sends progress to a watcher that would otherwise resume before its start, or at a compacted revision. */
+  #prepareResumption(watcher: ClientWatcher, compactRevision: number): void {
+    const next = this.#group.nextOf(watcher);
+    if (!watcher.resumesBeforeStart && watcher.resumeRevision >= Math.min(compactRevision, next)) return;
     const { header } = WatchResponse.decode(withHeader(this.#group.header, EMPTY_BYTES));
-    for (const watcher of this.#watchers.values()) {
-      const next = this.#group.nextOf(watcher);
-      if (watcher.resumeRevision >= Math.min(compactRevision, next)) continue;
-      this.call.send(WatchResponse.encode({ header: { ...header, revision: BigInt(next - 1) }, watch_id: watcher.id }));
-    }
+    this.call.send(WatchResponse.encode({ header: { ...header, revision: BigInt(next - 1) }, watch_id: watcher.id }));
   }
 
   /**
    * Ends the stream because the cluster has refused its token for a watcher that the proxy has recreated. If that token
    * may not be outlived, the member is about to end the other watchers' stream, and sends their progress first.
    */
-  #endForRefusedToken(): void {
-    if (this.#watchers.size === 0 || this.#renewal !== undefined) return this.fail(REAUTHENTICATE);
-    this.#upstream.clock.after(PROGRESS_WAIT_MS, () => this.fail(REAUTHENTICATE));
+  #endForRefusedToken(refused: ClientWatcher): void {
+    // The session has released this watcher, but its client will resume it with the others.
+    this.#prepareResumption(refused, 0);
+    if (this.#watchers.size === 0 || this.#renewal !== undefined) return this.#endForToken(REAUTHENTICATE, 0);
+    this.#upstream.clock.after(PROGRESS_WAIT_MS, () => this.#endForToken(REAUTHENTICATE, 0));
   }
 
   #leave(): void {
@@ -398,6 +399,11 @@ class ClientWatcher implements ProxyWatcher {
   next: number;
   /** A lower bound of the revision at which Go's client would resume the watcher on another stream. */
   resumeRevision: number;
+  /**
+   * Until its first event, Go's client resumes a watcher without a start revision at the revision of its confirmation,
+   * which precedes its start. Unlike a member, the proxy cannot tell whether that revision has changed a watched key.
+   */
+  resumesBeforeStart: boolean;
   #isConfirmed = false;
   /** Whether the client has cancelled the watcher before it was confirmed. */
   isUnwanted = false;
@@ -412,6 +418,7 @@ class ClientWatcher implements ProxyWatcher {
     this.#wantsProgress = request.progress_notify;
     this.hasNegativeStart = request.start_revision < 0n;
     this.next = this.resumeRevision = clampInt64(request.start_revision);
+    this.resumesBeforeStart = request.start_revision === 0n;
   }
 
   /** Assigns the final ID, and marks the watcher as confirmed to its client. */
@@ -448,6 +455,7 @@ class ClientWatcher implements ProxyWatcher {
       const events = firstRevision >= this.next ? response : new SharedResponse(eventsFrom(message, this.next));
       if (!this.#session.sendEvents(this, events, isRest)) return false;
       this.resumeRevision = lastRevision + 1;
+      this.resumesBeforeStart = false;
     }
     return true;
   }

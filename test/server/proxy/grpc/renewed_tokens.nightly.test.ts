@@ -64,6 +64,7 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
     await member.stop();
   });
 
+  const fromNow = async () => ({ start_revision: BigInt((await root.list("other")).revision) });
   const newConnection = () => connections[connections.push(new GrpcTransport((proxy?.doors ?? member).url)) - 1];
   const read = (connection: GrpcTransport, token: string) =>
     callUnary(connection, KV.range.path, KV.range.request.encode({ key: utf8("a") }), [["token", token]], undefined);
@@ -99,8 +100,10 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
   test("the stream ends without progress if its watchers can resume, and no request counts as failed", async () => {
     const stream = open();
     const { endedCounts } = methods.find(({ path }) => path === Watch.watch.path)!.metrics!;
-    await stream.create("quiet");
-    for (const value of "123") await root.put("other", value);
+    await stream.create("quiet", await fromNow());
+    await stream.create("busy");
+    for (const key of ["busy", "other", "other"]) await root.put(key, "x");
+    await until(() => stream.seen.includes("event"), "the event");
     stream.expire();
     await read(stream.connection, stream.renewed);
     expect(await stream.create("new")).toEqual([ENDED]);
@@ -123,10 +126,30 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
     expect(await stream.create("new")).toEqual([1, 4].map((id) => `progress of ${id} at ${before + 3}`).concat(ENDED));
   });
 
+  test("a watcher that would resume before its start gets progress, if a newer JWT ends its stream", async () => {
+    const stream = open();
+    await root.put("changed", "before the start");
+    const { revision } = await root.list("changed");
+    await stream.create("changed", { watch_id: 1n });
+    stream.expire();
+    await read(stream.connection, stream.renewed);
+    expect(await stream.create("new")).toEqual([`progress of 1 at ${revision}`, ENDED]);
+  });
+
+  test("a watcher that would resume before its start gets progress, if its token's key is withdrawn", async () => {
+    let isWithdrawn = false;
+    const stream = open(oidcTokenOf({ untilMs: Infinity, signer: { isWithdrawn: () => isWithdrawn } }));
+    await root.put("changed", "before the start");
+    const { revision } = await root.list("changed");
+    await stream.create("changed", { watch_id: 1n });
+    isWithdrawn = true;
+    expect(await stream.create("new")).toEqual([`progress of 1 at ${revision}`, TOKEN_ENDED]);
+  });
+
   test("a token on another connection counts only while the stream's own has carried no other call", async () => {
     for (const isShared of [false, true]) {
       const stream = open();
-      await stream.create("quiet");
+      await stream.create("quiet", await fromNow());
       if (isShared) await read(stream.connection, stream.token);
       stream.expire();
       await read(newConnection(), stream.renewed);
@@ -156,7 +179,7 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
   test("a new watcher ends a stream whose key was withdrawn, instead of being created or refused", async () => {
     let isWithdrawn = false;
     const stream = open(oidcTokenOf({ untilMs: Infinity, signer: { isWithdrawn: () => isWithdrawn } }));
-    await stream.create("quiet");
+    await stream.create("quiet", await fromNow());
     isWithdrawn = true;
     expect(await stream.create("new")).toEqual([TOKEN_ENDED]);
   });

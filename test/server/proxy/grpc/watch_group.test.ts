@@ -379,6 +379,29 @@ test("after a lost connection it goes on with the first revision that was not se
   expect(watcher.seen).toEqual(["created", "11 12", "created", "15", "21"]);
 });
 
+test("a token that is refused after a lost connection lets no watcher resume before its start", async () => {
+  const { member, clock, upstream } = start();
+  const seen: unknown[] = [];
+  const call = startStream(new WatchService(upstream).method() as StreamMethod, undefined);
+  call.deliverTo({
+    take(message) {
+      const { watch_id, header, created, events } = WatchResponse.decode(message as Uint8Array);
+      return created || events.length > 0 || seen.push(`progress of ${watch_id} at ${header!.revision}`) > 0;
+    },
+    end: (error) => seen.push(error?.message),
+  });
+  for (const key of "abc") call.write(Watch.watch.request.encode({ create_request: { key: utf8(key) } }));
+  await clock.settle();
+  for (const id of [1n, 2n, 3n]) member.create(id, 10);
+  member.put(2n, [11]);
+  member.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
+  await clock.advance(1000);
+  const cancel_reason = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
+  member.streams[1].say({ watch_id: -1n, created: true, canceled: true, cancel_reason }, 20);
+  await clock.advance(3000);
+  expect(seen).toEqual(["progress of 0 at 10", "progress of 2 at 10", ownError("WATCH_CREDENTIALS_EXPIRED").message]);
+});
+
 test("a watcher outlasts a lost connection if just the revisions that it has had are compacted", async () => {
   const { member, clock, group } = start();
   const watcher = new RecordingWatcher();
