@@ -284,12 +284,13 @@ export class Store {
   /**
    * Returns the row of an event's prev_kv: the row that was live at revision mod_revision-1, unless that is compacted;
    * else NO_ROW. Rows of the same transaction (a key put and then deleted in it) are skipped. A put that creates its
-   * key has none, even where the same transaction deleted that key before.
+   * key has none, even where the same transaction deleted that key before. A caller that has pinned an older revision
+   * may pass it as `compactRevision`.
    */
-  previousKvRow(row: number): number {
+  previousKvRow(row: number, compactRevision: number = this.#state.compactRevision): number {
     if (this.isCreate(row)) return NO_ROW;
     const main = this.rowMain(row);
-    if (main - 1 < this.#state.compactRevision) return NO_ROW;
+    if (main - 1 < compactRevision) return NO_ROW;
     return this.#state.liveAt(row, main - 1);
   }
 

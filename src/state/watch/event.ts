@@ -41,7 +41,7 @@ export interface Span {
   copy(start: number, end: number, target: Uint8Array, offset: number): void;
 }
 
-export function spanOf(bytes: Uint8Array): Span {
+function spanOf(bytes: Uint8Array): Span {
   return { size: bytes.length, copy: (start, end, target, offset) => target.set(bytes.subarray(start, end), offset) };
 }
 

@@ -89,7 +89,7 @@ export class WatchHub {
   /** Whether the hub has pending work, for which the caller must call `step`. */
   get hasWork(): boolean {
     return this.#publication.hasWork || this.#restart !== undefined || this.#chores.length > 0 ||
-      this.#catchUp.hasWork;
+      this.#catchUp.hasWork || this.#registry.openMessages.hasWork;
   }
 
   /**
@@ -97,6 +97,7 @@ export class WatchHub {
    * and then lets unsynced ones catch up. Returns whether there is more to do before the next `flush`.
    */
   step(budget: number): boolean {
+    this.#registry.openMessages.step();
     if (this.#restart !== undefined) {
       this.#restart.next();
       return this.hasWork;
@@ -134,12 +135,13 @@ export class WatchHub {
 
   /**
    * A snapshot has replaced the store: every watcher catches up from the last revision it was sent. Large responses
-   * that are being sent continue reading the old store.
+   * that are queued or being sent continue with the old store's rows.
    */
   restore(history: WatchedStore): void {
     while (this.#restart?.next().done === false);
     const owedFrom = this.#publication.revision + 1;
     this.#registry.history = history;
+    this.#registry.openMessages.onStoreReplaced();
     this.#publication.reset();
     this.#former = this.#catchUp;
     this.#catchUp = new CatchUp(this.#registry, this.#former);

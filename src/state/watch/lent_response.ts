@@ -4,7 +4,7 @@
  */
 
 import type { Block } from "./batch.ts";
-import type { EncodedEvents, WatchBody } from "./large_response.ts";
+import type { EncodedEvents, WatchBody } from "./watch_body.ts";
 import { watchIdSize, writeWatchId } from "./response.ts";
 
 /** The bytes that a lent response is charged for the objects that it takes in the transport. */

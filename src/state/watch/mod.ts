@@ -22,15 +22,18 @@
  * 7. No watcher waits for one that is further behind.
  * 8. Publishing never waits for the disk. A response whose values are being read waits in its outbox, before all later
  *    ones.
+ * 9. A message that a transport has taken is completed despite a compaction, which waits only until it is copied. The
+ *    copies hold WATCH_COPIED_SIZE_MAX bytes at most.
  *
  * This folder does not limit the number of watchers. Each takes about 250 bytes, and so does each distinct key or
  * range; `api/services/watch` counts that against its client's share of the buffered bytes.
  *
- * Read: limits, watched_store, selection, event, row_runs, batch, response, large_response, lent_response, outbox,
- * watcher_ids, watcher, interest_index, registry, publication, sweep, catch_up, hub, stream.
+ * Read: limits, watched_store, selection, event, row_runs, batch, response, watch_body, event_reader, open_messages,
+ * large_body, large_response, lent_response, outbox, watcher_ids, watcher, interest_index, registry, publication,
+ * sweep, catch_up, hub, stream.
  */
 export { WatchHub } from "./hub.ts";
-export type { WatchBody } from "./large_response.ts";
+export type { WatchBody } from "./watch_body.ts";
 export { LentMessage } from "./lent_response.ts";
 export { type WatchOwner } from "./outbox.ts";
 export { type Verdict, type WatchCreateRequest, WatchStream } from "./stream.ts";

@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import { Block } from "./batch.ts";
-import { LargeResponse, type Recipient, type WatchBody } from "./large_response.ts";
+import { LargeResponse, type Recipient } from "./large_response.ts";
 import { LENT_OVERHEAD, LentBlock, LentMessage } from "./lent_response.ts";
 import {
   type ControlFields,
@@ -11,6 +11,7 @@ import {
   watchIdSize,
   writeWatchId,
 } from "./response.ts";
+import type { WatchBody } from "./watch_body.ts";
 
 /** The most bytes in one stream's outbox. Above it, the stream's watchers fall behind and catch up from history. */
 export const WATCH_OUTBOX_SIZE_MAX = 1 << 20;

@@ -4,6 +4,7 @@ import type { Batch, EventCache } from "./batch.ts";
 import type { WatchedStore } from "./watched_store.ts";
 import { InterestIndex } from "./interest_index.ts";
 import { LargeResponse } from "./large_response.ts";
+import { OpenMessages } from "./open_messages.ts";
 import { SELECT_PREVIOUS } from "./selection.ts";
 import { type Watcher, WatcherState } from "./watcher.ts";
 
@@ -17,6 +18,7 @@ const WATCH_LOADED_SIZE_MAX = 64 << 20;
 export class Registry {
   history: WatchedStore;
   readonly index: InterestIndex;
+  readonly openMessages: OpenMessages = new OpenMessages(this);
   /** Watchers that still get events. */
   watcherCount = 0;
   /** The number of unsynced watchers. */
@@ -99,7 +101,7 @@ export class Registry {
     const isLarge = batch.size(selection, mark) > WATCH_BLOCK_SIZE_MAX ||
       (this.history.loadedSize > WATCH_LOADED_SIZE_MAX && !batch.isInMemory(this.history, selection));
     const response = isLarge
-      ? new LargeResponse(this.history, watcher, batch, mark, revision, cache)
+      ? new LargeResponse(this.history, this.openMessages, watcher, batch, mark, revision, cache)
       : batch.block(this.history, selection, mark, revision, cache);
     client.outbox.push(response, watcher);
     return true;

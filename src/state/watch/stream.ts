@@ -4,7 +4,7 @@ import type { Handles } from "../../base/handles.ts";
 import type { WatchCancelRequest, WatchCreateRequest } from "../../gen/fields/etcdserverpb.ts";
 import { WATCH_CHORE_WATCHERS } from "./limits.ts";
 import type { WatchHub } from "./hub.ts";
-import type { WatchBody } from "./large_response.ts";
+import type { WatchBody } from "./watch_body.ts";
 import type { LentMessage } from "./lent_response.ts";
 import type { OutboxOptions } from "./outbox.ts";
 import { NO_WATCH_ID } from "./response.ts";

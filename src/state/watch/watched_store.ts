@@ -26,8 +26,11 @@ export interface WatchedStore extends ValueSource {
   nextRow(row: number): number;
   rowMain(row: number): number;
   isTombstone(row: number): boolean;
-  /** The row of an event's prev_kv, NO_ROW if there is none or the revision before the event's is compacted. */
-  previousKvRow(row: number): number;
+  /**
+   * The row of an event's prev_kv, NO_ROW if there is none or the revision before the event's is compacted. A caller
+   * that has pinned an older revision may pass it as `compactRevision`.
+   */
+  previousKvRow(row: number, compactRevision?: number): number;
   /** Copies the bytes [start, end) of a row's framed record. Throws CompactedError if the row is gone. */
   copyRecordPart(row: number, start: number, end: number, target: Uint8Array, offset: number): void;
   readHead(row: number, view: RecordView): void;

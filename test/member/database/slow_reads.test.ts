@@ -234,6 +234,18 @@ test("a watcher gets previous values from the disk in order, before progress, al
   cold.expectNothingBlockedOrHeld();
 });
 
+test("a large watch response is completed from the disk if a compaction removes its values", async () => {
+  const cold = await Cold.start(50);
+  const watch = cold.server.stream(Watch.method.watch);
+  watch.send({ requestUnion: { case: "createRequest", value: { ...ALL, prevKv: true } } });
+  await cold.run(watch.receive());
+  const response = watch.receive();
+  const { header } = await cold.call(KV.method.deleteRange, ALL);
+  await cold.call(KV.method.compact, { revision: header!.revision, physical: true });
+  expect(namesOf((await cold.run(response))!.events.map(({ prevKv }) => prevKv!))).toEqual(expected(...upTo(50)));
+  cold.expectNothingBlockedOrHeld();
+});
+
 test("a cold list of everything holds one window at a time, and evicts no hot key", async () => {
   const cold = await Cold.start(100, 200_000);
   const { server, store } = cold;

@@ -11,7 +11,6 @@ import {
   WATCH_WIDE_OUTBOX_SIZE_MAX,
 } from "../../../src/state/watch/outbox.ts";
 import { WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import { CompactedError } from "../../../src/state/mvcc/mod.ts";
 import { newWatchCreateRequest } from "../../../src/gen/codecs/etcdserverpb.ts";
 import { Client, readBody, World } from "./world.ts";
 
@@ -680,44 +679,6 @@ test("a large response is not sent when compaction has passed it: the watcher is
   client.cancel(9);
   expect(client.take()).toEqual(["9@5 canceled"]);
   expect(world.hub.watcherCount).toBe(0);
-});
-
-test("a large response that is half sent when compaction passes it ends with an error", () => {
-  const { world, client } = start();
-  client.watch("a", { end: "z" });
-  client.take();
-  client.room = 0;
-  const value = "x".repeat(WATCH_BLOCK_SIZE_MAX);
-  world.write({ put: "a", value }, { put: "b", value });
-  world.put("a");
-  world.put("b");
-  const body = client.stream.next();
-  if (body === undefined || body instanceof Uint8Array) throw new Error("a large response comes as a body");
-  expect(body.size).toBeGreaterThan(2 * WATCH_BLOCK_SIZE_MAX);
-  const target = new Uint8Array(1000);
-  expect(body.read(target)).toBeGreaterThan(0);
-  world.compact(4);
-  expect(() => {
-    while (body.read(target) > 0);
-  }).toThrow(CompactedError);
-});
-
-test("a large response that is half sent cannot lose what its keys were before", () => {
-  const { world, client } = start();
-  const value = "x".repeat(WATCH_BLOCK_SIZE_MAX);
-  world.write({ put: "a" }, { put: "b" });
-  client.watch("a", { end: "z", prevKv: true });
-  client.take();
-  client.room = 0;
-  world.write({ put: "a", value }, { put: "b", value });
-  const body = client.stream.next();
-  if (body === undefined || body instanceof Uint8Array) throw new Error("a large response comes as a body");
-  const target = new Uint8Array(1000);
-  body.read(target);
-  world.compact(3);
-  expect(() => {
-    while (body.read(target) > 0);
-  }).toThrow(CompactedError);
 });
 
 test("nothing follows the response that compaction took, a progress notification neither", () => {
