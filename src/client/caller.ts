@@ -192,8 +192,11 @@ export class Caller {
       },
       repeatsAt: (error) => {
         // Retry the same member with a new token first: in a rolling restart it has just forgotten the token but is up,
-        // while the next one may be down. If it refuses the new token too, it may be misconfigured, so move on.
-        if (this.#login.renews(error, shown, refusals)) return ++refusals === 1 ? "same" : "next";
+        // while the next one may be down. If it refuses a token function's new token too, it may be misconfigured, so
+        // move on. After a login with a password, it has issued that token itself, so the token was revoked everywhere.
+        if (this.#login.renews(error, shown, refusals)) {
+          return ++refusals > 1 && this.#login.blamesFunction(error) ? "next" : "same";
+        }
         return isRepeatable && isMomentary(error) ? "next" : undefined;
       },
       isRepeatable,

@@ -244,6 +244,17 @@ test("a member that has forgotten the token is kept, and one that refuses a new 
   expect(second.calls).toEqual([{ method: "Put", token: "0" }]);
 });
 
+test("a member is kept if the tokens that it has just issued are revoked", async () => {
+  let revokedCount = 0;
+  const first = new ScriptedEndpoint((method) => {
+    if (method === "Authenticate") return Auth.authenticate.response.encode({ token: String(revokedCount) });
+    return revokedCount++ < 3 ? new EtcdError("UNAUTHENTICATED", "etcdserver: invalid auth token") : DONE;
+  });
+  const second = new Guarded();
+  await new Caller([first, second], PASSWORD).call(KV.put, {});
+  expect([first.calls.at(-1), second.calls]).toEqual([{ method: "Put", token: "3" }, []]);
+});
+
 test("a call that is given up while it logs in takes no other with it", async () => {
   const endpoint = new Guarded();
   const caller = new Caller([endpoint], PASSWORD);
