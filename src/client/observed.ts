@@ -30,6 +30,12 @@ export interface Reading<Value> {
   readonly onError?: (error: ValueError) => void;
 }
 
+interface CatchUp {
+  /** Aborted when the watch is interrupted again. The read of `goal` would only compete with the reads that follow. */
+  readonly obsolete: AbortController;
+  goal?: RangeResponse;
+}
+
 /**
  * Makes the initial read, and retries while a busy member throttles it, as an `EventSource` would. A random delay
  * spreads the retries of many clients.
@@ -71,7 +77,7 @@ export class Observed<Value = Entry>
   #revision = -1n;
   #isCurrent = false;
   /** Set from when the watch has reconnected until the map has caught up. */
-  #catchUp: { goal?: RangeResponse } | undefined;
+  #catchUp: CatchUp | undefined;
   #snapshot: Snapshot<Value> | undefined;
   /** The number of changes so far. The revision cannot identify a state, since a restored cluster may repeat one. */
   #changeCount = 0;
@@ -171,7 +177,8 @@ export class Observed<Value = Entry>
 
   readonly #onLink = (isLinked: boolean): void => {
     if (isLinked === this.#isCurrent && this.#catchUp === undefined) return;
-    this.#catchUp = isLinked ? {} : undefined;
+    this.#catchUp?.obsolete.abort();
+    this.#catchUp = isLinked ? { obsolete: new AbortController() } : undefined;
     if (isLinked) return void this.#findGoal(this.#catchUp!);
     if (this.#isCurrent) this.#notify();
     this.#isCurrent = false;
@@ -181,16 +188,16 @@ export class Observed<Value = Entry>
    * Reads the newest put and the key count of the range. A server does not report when a watcher has caught up, so the
    * map counts as current once it has that put and the same number of keys.
    */
-  async #findGoal(catchUp: { goal?: RangeResponse }): Promise<void> {
-    const signal = this.#signal;
+  async #findGoal(catchUp: CatchUp): Promise<void> {
+    const signal = anyOf(this.#signal, catchUp.obsolete.signal);
     const newest = { limit: 1n, keys_only: true, sort_order: DESCEND, sort_target: SORT_BY_MOD };
-    while (this.#catchUp === catchUp && catchUp.goal === undefined) {
+    while (!catchUp.obsolete.signal.aborted && catchUp.goal === undefined) {
       try {
         const request = { ...this.#range, ...newest, min_mod_revision: this.#revision + 1n };
         catchUp.goal = await this.#caller.call(KV.range, request, { signal });
         this.#checkCaughtUp();
       } catch {
-        await pause(COMPARE_RETRY_MS, signal, this.#caller.closed).catch(() => this.#catchUp = undefined);
+        await pause(COMPARE_RETRY_MS, signal, this.#caller.closed).catch(() => catchUp.obsolete.abort());
       }
     }
   }
