@@ -5,6 +5,12 @@
  */
 
 import { readFileSync } from "node:fs";
+import {
+  earlyCalls,
+  executeWithDescriptors,
+  raiseOpenFilesLimit,
+  recordDescriptors,
+} from "./io/system/inherited/mod.ts";
 import { loaderStart } from "./io/system/loader/mod.ts";
 
 /**
@@ -82,9 +88,11 @@ export const ADDED_VARIABLES: readonly string[] = MARKED.filter((name) => !REASO
 delete process.env[MARK];
 // If this was set to 0 for another program, it would turn off TLS verification by default. Only flags may do that.
 delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
-// The guard of `lock` inherits the options, and would lose a descriptor.
-if (canRestart("limits") && process.argv[2] !== "__guard-lock" && areReservationsLimited(readOrEmpty)) {
-  restart("limits", SMALL_RESERVATIONS);
+if (process.platform === "linux" && isProgram()) {
+  recordDescriptors();
+  if (canRestart("limits") && areReservationsLimited(readOrEmpty)) restart("limits", SMALL_RESERVATIONS);
+  // This follows the restart, after which the raised limit would count as the inherited one.
+  raiseOpenFilesLimit();
 }
 
 /** Restarts with `RUNTIME_OPTIONS`, from which short commands gain nothing. Call it before a server does anything. */
@@ -133,13 +141,8 @@ export function areReservationsLimited(read: (path: string) => string): boolean 
 function limitAddressSpace(): void {
   if (!/^Max address space +unlimited/m.test(readOrEmpty("/proc/self/limits"))) return;
   const RLIMIT_AS = 9;
-  const limits = BigInt64Array.of(1n << 50n, -1n);
-  try {
-    const { dlopen } = process.getBuiltinModule("bun:ffi") as typeof import("bun:ffi");
-    dlopen("libc.so.6", { setrlimit: { args: ["i32", "ptr"] } }).symbols.setrlimit(RLIMIT_AS, limits);
-  } catch {
-    // The start reports a C library that cannot be called.
-  }
+  const UNLIMITED = (1n << 64n) - 1n;
+  earlyCalls()?.setrlimit(RLIMIT_AS, BigUint64Array.of(1n << 50n, UNLIMITED));
 }
 
 function readOrEmpty(path: string): string {
@@ -161,8 +164,11 @@ function restart(reason: Reason, options: Readonly<Record<string, string>>): voi
   // would lose the original bytes, which cli/raw_arguments.ts needs to see.
   const settings = Object.entries(process.env).filter(([name]) => /^(?:ETCD|KEELSON)_/.test(name)).flat();
   if ([...process.argv.slice(2), ...settings].some((text) => text?.includes("\ufffd"))) return;
+  const words = [...program, ...process.argv.slice(2)];
+  // A command may pass its descriptors on. A server would only keep them open, so it lets the runtime close them.
+  if (reason === "limits") executeWithDescriptors(process.execPath, words, environment);
   try {
-    process.execve?.(process.execPath, [...program, ...process.argv.slice(2)], environment);
+    process.execve?.(process.execPath, words, environment);
   } catch {
     // The executable was replaced or removed since this process began.
   }

@@ -4,7 +4,7 @@
  * shell or a container image, and a server must not obey them.
  *
  * So the first character of each such name in the runtime's binary is replaced with "=", with which no variable's name
- * can begin.
+ * can begin. On Linux, one imported function is renamed too.
  */
 
 /** The variables to disable. The last entry is only the suffix of a name. */
@@ -33,11 +33,24 @@ const OPT_OUTS: readonly { readonly fileMagic: string; readonly variable: string
   { fileMagic: "MZ", variable: "ProgramFiles" },
 ];
 
+const LINUX_MAGIC = "\x7fELF";
+
 /** Patches Bun's executable for any system in place. Throws if a name is missing, as it may be after a Bun update. */
 export function sealRuntime(runtime: Buffer): void {
   for (const name of SEALED) overwriteName(runtime, name, "=");
-  const optOut = OPT_OUTS.find(({ fileMagic }) => runtime.toString("latin1", 0, fileMagic.length) === fileMagic);
+  const isOfKind = (fileMagic: string): boolean => runtime.toString("latin1", 0, fileMagic.length) === fileMagic;
+  const optOut = OPT_OUTS.find(({ fileMagic }) => isOfKind(fileMagic));
   if (optOut !== undefined) overwriteName(runtime, "DO_NOT_TRACK", optOut.variable);
+  if (isOfKind(LINUX_MAGIC)) keepOpenFilesLimit(runtime);
+}
+
+/**
+ * Bun raises the soft limit on open files at its start, and keeps no record of the original, which the command of `lock`
+ * must get. So its import of `setrlimit` becomes one of `getrlimit`, which takes the same arguments, and Keelson raises
+ * the limit itself (io/system/inherited). Bun's only other use of the function is a switch for its own tests.
+ */
+function keepOpenFilesLimit(runtime: Buffer): void {
+  overwriteName(runtime, "setrlimit", "getrlimit");
 }
 
 function overwriteName(runtime: Buffer, name: string, beginning: string): void {

@@ -85,7 +85,7 @@ test.each([
   ["Windows", "ProgramFiles", "MZ"],
   ["Linux", "DO_NOT_TRACK", "\x7fELF"],
 ])("on %s, the variable %s turns crash reports off", (_system, variable, magic) => {
-  const runtime = Buffer.from(`${magic}\0DO_NOT_TRACK\0${NAMES}\0functionOverrides\0`, "latin1");
+  const runtime = Buffer.from(`${magic}\0DO_NOT_TRACK\0${NAMES}\0functionOverrides\0setrlimit\0`, "latin1");
   sealRuntime(runtime);
   expect(runtime.toString("latin1").split("\0")[1]).toBe(variable);
 });

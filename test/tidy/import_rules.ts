@@ -63,7 +63,12 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "io/system/clock": { imports: ["base", "io"], isAtEdge: true },
   "io/system/loader": { imports: ["base"], isAtEdge: true },
-  "io/system": { imports: ["base", "io", "io/system/clock", "io/system/loader"], packages: "any", isAtEdge: true },
+  "io/system/inherited": { imports: ["base"], packages: ["bun:ffi"], isAtEdge: true },
+  "io/system": {
+    imports: ["base", "io", "io/system/clock", "io/system/inherited", "io/system/loader"],
+    packages: "any",
+    isAtEdge: true,
+  },
 
   "transport/tls": { imports: ["base", "io", "io/watched"], isAtEdge: true },
   "transport/tokens": { imports: ["base", "io", "io/outbound"], packages: ["jose"], isAtEdge: true },
@@ -355,7 +360,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     isAtEdge: true,
   },
   build: { imports: ["base", "build/reference", "io/system", "package"], packages: "any", isAtEdge: true },
-  restart: { imports: ["io/system/loader"], packages: ["bun:ffi"], isAtEdge: true },
+  restart: { imports: ["io/system/inherited", "io/system/loader"], isAtEdge: true },
   main: { imports: ["restart", "cli"], isAtEdge: true },
 };
 

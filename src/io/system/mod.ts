@@ -15,7 +15,7 @@
  * Read: library, cached_read, macos/, windows/, libc, crc32c, init_daemon, journal, read_threads,
  * file_lock, disk_error, direct_read, gradual_free, disk, paths, net/, clock, entropy, crypto, threads,
  * password_worker, passwords, faults, zstd, stream_writer, memory, process_limits, descriptor_limit, loader/,
- * own_command, signal_actions, posix_spawn.
+ * inherited/, own_command, signal_actions, posix_spawn.
  */
 export { systemClock } from "./clock/mod.ts";
 export { systemCrypto } from "./crypto.ts";
@@ -27,8 +27,9 @@ export { notifyInitDaemon } from "./init_daemon.ts";
 export { type Libc, loadLibc } from "./libc.ts";
 export { dropStartupCode, forbidCoreDumps, lockMemory, residentSize } from "./memory.ts";
 export { cpuLimit, memoryLimit, readOrEmpty, reservableSize, spareTaskCount } from "./process_limits.ts";
-export { type Ending, posixSpawn, type Started } from "./posix_spawn.ts";
-export { ignoredAmong, ignoresSignal, keepExitStatuses } from "./signal_actions.ts";
+export { inheritedDescriptors, inheritedOpenFilesLimit } from "./inherited/mod.ts";
+export { type Ending, type Inheritance, posixSpawn, type Started } from "./posix_spawn.ts";
+export { ignoredAmong, ignoresSignal, keepExitStatuses, setSignalAction } from "./signal_actions.ts";
 export { openJournal, type SendToJournal } from "./journal.ts";
 export {
   adoptConnection,

@@ -9,6 +9,7 @@ import { getSystemErrorName } from "node:util";
 import { utf8 } from "../../base/bytes.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { timerDelay } from "../../base/time/timers.ts";
+import { keepAcrossExec, stringArray, withOpenFilesLimit } from "./inherited/mod.ts";
 import { loadLibc } from "./libc.ts";
 import { addressTaker, type Library, openLibrary, type Signature } from "./library.ts";
 import { setSignalAction } from "./signal_actions.ts";
@@ -30,7 +31,6 @@ type Symbols = Library<keyof typeof SYMBOLS>;
 const STRUCT_SIZE = 512;
 /** POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK. The mask of initialized attributes is empty. */
 const RESET_SIGNALS = 4 | 8;
-const POINTER_SIZE = 8;
 /** WNOHANG */
 const NO_HANG = 1;
 /** The runtime does not know of the child, so its end is polled for, at intervals that grow up to this. */
@@ -44,16 +44,25 @@ export interface Started {
   readonly ended: Promise<Ending>;
 }
 
+/** What a program would have got from the parent of this process, and does not inherit by itself. */
+export interface Inheritance {
+  readonly ignored: readonly NodeJS.Signals[];
+  /** The open descriptors from 3 on. */
+  readonly descriptors: readonly number[];
+  /** The soft limit on open files, if it has been raised since. */
+  readonly openFilesLimit: number | undefined;
+}
+
 let opening: Promise<Symbols> | undefined;
 
 /**
- * Starts `command` with this process's stdout and stderr, and with the signals `ignored`, which this process then
+ * Starts `command` with this process's stdout and stderr, and with an inheritance, whose signals this process then
  * ignores too. Resolves to undefined except on Linux, and rejects if the program cannot be executed.
  */
 export async function posixSpawn(
   command: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
-  ignored: readonly NodeJS.Signals[],
+  { ignored, descriptors, openFilesLimit }: Inheritance,
 ): Promise<Started | undefined> {
   const path = (await loadLibc())?.path;
   if (path === undefined) return undefined;
@@ -71,10 +80,14 @@ export async function posixSpawn(
   libc.posix_spawn_file_actions_init(actions);
   libc.posix_spawn_file_actions_addopen(actions, 0, utf8("/dev/null\0"), 0, 0);
   // Bun marks inherited descriptors as close-on-exec only from 4 on.
-  libc.posix_spawn_file_actions_addclose(actions, 3);
+  if (!descriptors.includes(3)) libc.posix_spawn_file_actions_addclose(actions, 3);
+  keepAcrossExec(descriptors);
   const [argv, envp] = [command, variables].map((texts) => stringArray(texts, addressOf));
   const pid = new Int32Array(1);
-  const errno = libc.posix_spawnp(pid, rawBytes(`${command[0]}\0`), actions, attributes, argv, envp) as number;
+  const errno = withOpenFilesLimit(
+    openFilesLimit,
+    () => libc.posix_spawnp(pid, rawBytes(`${command[0]}\0`), actions, attributes, argv, envp) as number,
+  );
   libc.posix_spawn_file_actions_destroy(actions);
   if (errno === 0) return { pid: pid[0], ended: untilEnded(libc, pid[0]) };
   const code = getSystemErrorName(-errno);
@@ -85,21 +98,6 @@ function allSignalsExcept(signals: readonly NodeJS.Signals[]): Uint8Array {
   const set = new Uint8Array(STRUCT_SIZE).fill(0xff);
   for (const bit of signals.map((signal) => constants.signals[signal] - 1)) set[bit >> 3] &= ~(1 << (bit & 7));
   return set;
-}
-
-/** Returns a null-terminated array of pointers, followed by the strings that they point to. */
-function stringArray(texts: readonly string[], addressOf: (bytes: Uint8Array) => number): Uint8Array {
-  const strings = texts.map((text) => rawBytes(`${text}\0`));
-  let at = (strings.length + 1) * POINTER_SIZE;
-  // An array on an explicit buffer does not move.
-  const bytes = new Uint8Array(new ArrayBuffer(strings.reduce((size, { length }) => size + length, at)));
-  const pointers = new BigUint64Array(bytes.buffer, 0, strings.length);
-  for (const [index, string] of strings.entries()) {
-    pointers[index] = BigInt(addressOf(bytes) + at);
-    bytes.set(string, at);
-    at += string.length;
-  }
-  return bytes;
 }
 
 async function untilEnded(libc: Symbols, pid: number): Promise<Ending> {

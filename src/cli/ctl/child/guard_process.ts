@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { attempt } from "../../../base/errors/attempt.ts";
 import { type Libc, loadLibc } from "../../../io/system/mod.ts";
 import { CommandProcesses } from "./command_processes.ts";
-import { GUARD_NAME, lineOf, type Order, type Report, REPORT_DESCRIPTOR, type RunOrder } from "./guard_protocol.ts";
+import { GUARD_NAME, lineOf, type Order, type Report, type RunOrder } from "./guard_protocol.ts";
 import { Alarm } from "./lock_deadline.ts";
 import { handledSignals } from "./passed_signals.ts";
 import { runCommand } from "./run_command.ts";
@@ -14,7 +14,9 @@ import { runCommand } from "./run_command.ts";
 const REAP_MS = 100;
 
 /** A grace period could outlast the lease, so the processes get only SIGKILL. */
-export async function guardLock(): Promise<void> {
+export async function guardLock(reportDescriptor: number): Promise<void> {
+  // The write fails if `lock` has died.
+  const report = (message: Report): void => void attempt(() => writeSync(reportDescriptor, lineOf(message)));
   attempt(() => writeFileSync("/proc/self/comm", GUARD_NAME));
   // A service manager or an outer `lock` signals all processes, and `lock` may then still die before its command.
   for (const signal of handledSignals()) process.on(signal, () => {});
@@ -34,7 +36,7 @@ export async function guardLock(): Promise<void> {
         processes = new CommandProcesses(Uint8Array.fromHex(order.key), libc && process.pid);
         break;
       case "run":
-        void runAsParent(order, libc);
+        void runAsParent(order, report, libc);
         break;
       case "started":
         processes?.onStarted(order.pid);
@@ -47,7 +49,11 @@ export async function guardLock(): Promise<void> {
   processes?.kill();
 }
 
-async function runAsParent({ command, environment, ignored }: RunOrder, libc?: Libc): Promise<void> {
+async function runAsParent(
+  { command, environment, inheritance }: RunOrder,
+  report: (message: Report) => void,
+  libc?: Libc,
+): Promise<void> {
   let firstPid = 0;
   setInterval(() => libc?.reapChildren?.(firstPid), REAP_MS).unref();
   const problem = await runCommand(command, environment, (pid) => {
@@ -55,12 +61,7 @@ async function runAsParent({ command, environment, ignored }: RunOrder, libc?: L
     libc?.startSession?.();
     report({ kind: "started", pid });
     firstPid = pid;
-  }, ignored);
+  }, inheritance);
   firstPid = 0;
   report({ kind: "ended", problem });
-}
-
-function report(message: Report): void {
-  // The write fails if `lock` has died.
-  attempt(() => writeSync(REPORT_DESCRIPTOR, lineOf(message)));
 }

@@ -1,21 +1,21 @@
 /**
  * The messages between `lock` and its guard, as JSON, one per line. The guard's standard input carries orders, so the
- * kernel closes it however `lock` ends. The guard's other standard streams are the command's, so reports use a fourth.
+ * kernel closes it however `lock` ends. The guard's other standard streams are the command's, and so are
+ * the descriptors that `lock` has inherited. Reports use the lowest other one, which the guard gets as its argument.
  */
 
+import type { Inheritance } from "../../../io/system/mod.ts";
 import type { Environment, Problem } from "./run_command.ts";
 
 /** The guard does not have the name of `lock`, so that `pkill keelson` does not end both at once. */
 export const GUARD_NAME = "lock-guard";
 
-export const REPORT_DESCRIPTOR = 3;
-
 export interface RunOrder {
   readonly kind: "run";
   readonly command: readonly string[];
   readonly environment: Environment;
-  /** The signals that the command is to ignore. The guard has not inherited them. */
-  readonly ignored: readonly NodeJS.Signals[];
+  /** What `lock` has inherited. The guard has its descriptors under the same numbers. */
+  readonly inheritance: Inheritance;
 }
 
 export type Order =

@@ -7,14 +7,20 @@
  * so it is found whatever it has done to its session, its environment or its title.
  */
 
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, type IOType, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { keepExitStatuses, loadLibc, ownCommand } from "../../../io/system/mod.ts";
+import {
+  descriptorLimit,
+  inheritedDescriptors,
+  keepExitStatuses,
+  loadLibc,
+  ownCommand,
+} from "../../../io/system/mod.ts";
 import { failed } from "../../../terminal/command_line/mod.ts";
-import { GUARD_NAME, lineOf, type Order, type Report, REPORT_DESCRIPTOR } from "./guard_protocol.ts";
-import { type Environment, ignoredSignals, type Problem, runCommand } from "./run_command.ts";
+import { GUARD_NAME, lineOf, type Order, type Report } from "./guard_protocol.ts";
+import { type Environment, ownInheritance, type Problem, runCommand } from "./run_command.ts";
 
 /** The command's exit status is lost with its parent. As after a signal, its processes are then asked to end. */
 const GUARD_LOST: Problem = {
@@ -23,16 +29,32 @@ const GUARD_LOST: Problem = {
   isSignal: true,
 };
 
+/** The descriptors of a guard that starts the command: see guard_protocol.ts. */
+function streamsOfParent(inherited: readonly number[]): (IOType | number)[] {
+  const streams: (IOType | number)[] = ["pipe", "inherit", "inherit"];
+  while (inherited.includes(streams.length)) streams.push(streams.length);
+  streams.push("pipe");
+  for (let fd = streams.length; fd <= Math.max(...inherited); fd++) {
+    streams.push(inherited.includes(fd) ? fd : "ignore");
+  }
+  return streams;
+}
+
+/** Bun first copies the descriptors that it passes to numbers above the highest one, which must be within the limit. */
+function canPass(streams: readonly (IOType | number)[]): boolean {
+  return streams.length + streams.filter((stream) => stream !== "ignore").length <= descriptorLimit();
+}
+
 export class LockGuard {
   readonly #process: ChildProcess;
   /** The guard's reports, if it is the command's parent. */
   readonly #reports: AsyncIterator<string> | undefined;
   #ready: Promise<unknown> | undefined;
 
-  private constructor(child: ChildProcess, isParent: boolean) {
+  private constructor(child: ChildProcess, reports: Readable | undefined) {
     this.#process = child;
-    if (!isParent) return;
-    this.#reports = createInterface({ input: child.stdio[REPORT_DESCRIPTOR] as Readable })[Symbol.asyncIterator]();
+    if (reports === undefined) return;
+    this.#reports = createInterface({ input: reports })[Symbol.asyncIterator]();
     this.#send({ kind: "adopt" });
     this.#ready = this.#receive();
   }
@@ -41,14 +63,16 @@ export class LockGuard {
   static async start(): Promise<LockGuard> {
     await keepExitStatuses();
     const [program, ...args] = ownCommand();
+    const streams = streamsOfParent(inheritedDescriptors());
     // Deno cannot write to an inherited descriptor.
-    const isParent = "Bun" in globalThis && (await loadLibc())?.becomeSubreaper !== undefined;
+    const isParent = "Bun" in globalThis && (await loadLibc())?.becomeSubreaper !== undefined && canPass(streams);
+    const reportDescriptor = streams.lastIndexOf("pipe");
     // In a session of its own, the guard gets none of the signals that are sent to the process group of `lock`. As a
     // parent, it moves there only once it has started the command.
-    const child = spawn(program, [...args, "__guard-lock"], {
+    const child = spawn(program, [...args, "__guard-lock", String(reportDescriptor)], {
       argv0: GUARD_NAME,
       detached: !isParent,
-      stdio: isParent ? ["pipe", "inherit", "inherit", "pipe"] : ["pipe", "ignore", "ignore"],
+      stdio: isParent ? streams : ["pipe", "ignore", "ignore"],
       windowsHide: true,
     });
     await once(child, "spawn").catch((error: Error) => {
@@ -56,7 +80,7 @@ export class LockGuard {
     });
     // A guard that was killed must not end `lock` too, which still has to stop the command.
     child.stdin!.on("error", () => {});
-    return new LockGuard(child, isParent);
+    return new LockGuard(child, isParent ? child.stdio[reportDescriptor] as Readable : undefined);
   }
 
   /** The process that adopts the command's orphans, if there is one. */
@@ -82,7 +106,7 @@ export class LockGuard {
         onStarted(pid);
       });
     }
-    this.#send({ kind: "run", command, environment, ignored: ignoredSignals() });
+    this.#send({ kind: "run", command, environment, inheritance: ownInheritance() });
     for (let report = await this.#receive(); report !== undefined; report = await this.#receive()) {
       if (report.kind === "started") onStarted(report.pid);
       if (report.kind === "ended") return report.problem;

@@ -2,7 +2,16 @@
 
 import { once } from "node:events";
 import { hasRawBytes } from "../../../base/text/raw_text.ts";
-import { type Ending, ignoredAmong, keepExitStatuses, posixSpawn, type Started } from "../../../io/system/mod.ts";
+import {
+  type Ending,
+  ignoredAmong,
+  type Inheritance,
+  inheritedDescriptors,
+  inheritedOpenFilesLimit,
+  keepExitStatuses,
+  posixSpawn,
+  type Started,
+} from "../../../io/system/mod.ts";
 import { spawnProgram } from "./batch_file.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -18,8 +27,12 @@ export interface Problem {
 /** The signals that the command of etcdctl ignores if etcdctl does, as under `nohup`. `lock` handles SIGINT. */
 const INHERITED: readonly NodeJS.Signals[] = ["SIGHUP", "SIGINT", "SIGTSTP", "SIGTTIN", "SIGTTOU"];
 
-export function ignoredSignals(): NodeJS.Signals[] {
-  return ignoredAmong("self", INHERITED) ?? [];
+export function ownInheritance(): Inheritance {
+  return {
+    ignored: ignoredAmong("self", INHERITED) ?? [],
+    descriptors: inheritedDescriptors(),
+    openFilesLimit: inheritedOpenFilesLimit(),
+  };
 }
 
 /** Runs a program with this process's stdout and stderr. Returns undefined if it exits with 0. */
@@ -27,12 +40,12 @@ export async function runCommand(
   command: readonly string[],
   environment: Environment,
   onStarted?: (pid: number) => void,
-  ignored: readonly NodeJS.Signals[] = ignoredSignals(),
+  inheritance: Inheritance = ownInheritance(),
 ): Promise<Problem | undefined> {
   await keepExitStatuses();
   let child: Started;
   try {
-    child = await posixSpawn(command, environment, ignored) ?? await spawnByRuntime(command, environment);
+    child = await posixSpawn(command, environment, inheritance) ?? await spawnByRuntime(command, environment);
   } catch (error) {
     return startProblem(command[0], error as Error);
   }

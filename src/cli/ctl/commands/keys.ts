@@ -154,7 +154,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
   name: "__guard-lock",
   isHidden: true,
   summary: "Kills the command of a `lock` that has died",
-  run: async () => (await import("../child/mod.ts")).guardLock(),
+  run: async (invocation) => (await import("../child/mod.ts")).guardLock(Number(invocation.arguments[0])),
 }, {
   name: "elect",
   group: CONCURRENCY,
