@@ -5,11 +5,15 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { ignoresSignal } from "../../../io/system/mod.ts";
+import { accessSync, constants } from "node:fs";
+import { attempt } from "../../../base/errors/attempt.ts";
+import { ignoredAmong, ownCommand } from "../../../io/system/mod.ts";
+
+const SHELL = "/bin/sh";
 
 interface Witness {
   readonly child: ChildProcess;
-  /** Resolves once a signal would end the process. A shell that is about to `exec` can lose one. */
+  /** Resolves once a signal would end the process. A program that is still starting can lose one. */
   readonly ready: Promise<unknown>;
   /** Resolves to the signal that has ended the process, if one has. */
   readonly ended: Promise<NodeJS.Signals | null>;
@@ -35,10 +39,21 @@ export class GroupWitness {
   }
 }
 
-function startWitness(): Witness {
+/**
+ * Keelson is its own witness only where there is no shell, as in its images. `cat` is far smaller, outlasts an upgrade,
+ * and is spared by a signal to all processes of Keelson's executable, which would be taken for one to the group.
+ */
+function witnessCommand(): string[] {
   // `lock` would not notice that a hangup which it ignores has ended the witness.
-  const trap = ignoresSignal("self", "SIGHUP") ? "trap '' HUP; " : "";
-  const child = spawn("/bin/sh", ["-c", `${trap}ulimit -c 0; exec cat`], { stdio: ["pipe", "pipe", "ignore"] });
+  const ignored = ignoredAmong("self", ["SIGHUP"]) ?? [];
+  const hasShell = attempt(() => (accessSync(SHELL, constants.X_OK), true));
+  if (!hasShell) return [...ownCommand(), "__witness-lock", ...ignored];
+  return [SHELL, "-c", `${ignored.length > 0 ? "trap '' HUP; " : ""}ulimit -c 0; exec cat`];
+}
+
+function startWitness(): Witness {
+  const [program, ...args] = witnessCommand();
+  const child = spawn(program, args, { stdio: ["pipe", "pipe", "ignore"] });
   const ended = new Promise<NodeJS.Signals | null>((resolve) => {
     child.once("exit", (_, signal) => resolve(signal));
     child.once("error", () => resolve(null));

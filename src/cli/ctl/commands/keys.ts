@@ -156,6 +156,11 @@ export const KEY_COMMANDS: readonly Command[] = [{
   summary: "Kills the command of a `lock` that has died",
   run: async (invocation) => (await import("../child/mod.ts")).guardLock(Number(invocation.arguments[0])),
 }, {
+  name: "__witness-lock",
+  isHidden: true,
+  summary: "Shows `lock` which signals its process group gets",
+  run: async (invocation) => (await import("../child/mod.ts")).witnessGroup(invocation.arguments as NodeJS.Signals[]),
+}, {
   name: "elect",
   group: CONCURRENCY,
   argumentsUsage: "<election-name> [proposal]",

@@ -10,6 +10,8 @@ import { connect } from "../../../../src/client/mod.ts";
 import { until } from "../../../harness/until.ts";
 import { startServer } from "../../../http/support.ts";
 import { builtExecutable } from "../../../runner/mod.ts";
+import { onPath } from "../../../runner/requirement.ts";
+import { testWith } from "../../../runner/test_with.ts";
 
 const KEELSON = builtExecutable();
 const server = await startServer();
@@ -146,6 +148,23 @@ test("after an ignored hangup, a signal to the group still reaches the command o
   child.kill("SIGTERM");
   await child.exited;
 });
+
+/** Hides /bin/sh in a mount namespace, and runs the rest of the command line with bash in its place. */
+const WITHOUT_SHELL = ["unshare", "-rm", "bash", "-c", 'mount --bind /dev/null /bin/sh && exec "${@/#sh/bash}"', "-"];
+
+for (const signal of ["SIGINT", "SIGQUIT", "SIGTERM", "SIGUSR1"] as const) {
+  testWith([onPath("unshare")], `without a shell, ${signal} for the group reaches the command once`, async () => {
+    const traps = "trap 'echo first >> seen' INT QUIT TERM USR1; trap 'echo last >> seen; exit 7' USR2";
+    const wrapper = ["nohup", ...WITHOUT_SHELL];
+    const { child, ready, read } = await lock(`bare-${signal}`, traps, { last: "while :; do :; done", wrapper });
+    await ready;
+    process.kill(-child.pid, "SIGHUP");
+    process.kill(-child.pid, signal);
+    await until(() => read("seen") !== "");
+    child.kill("SIGUSR2");
+    expect([await child.exited, read("seen")]).toEqual([7, "first\nlast"]);
+  });
+}
 
 test.each([0, 3])("lock passes on exit status %d although its parent ignores SIGCHLD", async (code) => {
   const { child } = await lock("unwaited", "true", { last: `exit ${code}`, wrapper: ["env", "--ignore-signal=CHLD"] });
