@@ -20,6 +20,7 @@ export { configText } from "./config_text.ts";
 export { findDefaultHost, interfaceAddresses } from "./default_host.ts";
 export type { RegistrySettings } from "./discovery_settings.ts";
 export {
+  checkOverridden,
   ConflictError,
   type Doubt,
   type Environment,
@@ -32,8 +33,6 @@ export {
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   readOrigins,
-  refuseOverridden,
-  reportOverridden,
   Settings,
   variableName,
   variableNames,

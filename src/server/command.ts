@@ -9,6 +9,7 @@ import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
   checkBackupFiles,
+  checkOverridden,
   ConfigError,
   configText,
   type Configured,
@@ -23,8 +24,6 @@ import {
   parseArguments,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
-  refuseOverridden,
-  reportOverridden,
   Settings,
   withoutSecrets,
 } from "../config/mod.ts";
@@ -132,8 +131,7 @@ async function readSettings(flagSettings: Settings, environment: Environment): P
   }
   const settings = new Settings();
   await readConfigFile(path, settings);
-  reportOverridden(flagSettings, environment, settings);
-  refuseOverridden(flagSettings, environment, settings);
+  checkOverridden(flagSettings, environment, settings);
   return settings;
 }
 

@@ -8,7 +8,7 @@ import { doubtNearMiss, mistakenNames, nearMissOf, refuseNearMiss } from "./near
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
-import { PROTECTION_FLAGS, SECURITY_FLAGS } from "./verdicts.ts";
+import { SECURITY_FLAGS } from "./verdicts.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -135,27 +135,7 @@ export function readEnvironment(environment: Environment, settings: Settings): v
   checkUnknown(environment, settings, true);
 }
 
-/**
- * Warns of the `KEELSON_` variables and own `flags` that a configuration file overrides. Those that the file does not
- * replace become doubts. Throws for a misspelled security variable.
- */
-export function reportOverridden(flags: Settings, environment: Environment, settings: Settings): void {
-  for (const { variable } of allVariables()) {
-    if (variable.startsWith(OWN_PREFIX) && environment[variable]) {
-      ignore(settings, variable, "--config-file overrides it");
-    }
-  }
-  for (const { name } of FLAGS.filter(({ name, isOwn }) => isOwn && !settings.isSet(name))) {
-    // An empty protection shows that one was meant, as it does without a file.
-    const isGiven = (variable: string) =>
-      PROTECTION_FLAGS.includes(name) ? variable in environment : environment[variable];
-    const given = flags.isSet(name) ? `--${name}` : variableNames(name).find(isGiven);
-    if (given !== undefined) settings.verdicts.doubt(name, given, "overridden");
-  }
-  checkUnknown(environment, settings, false);
-}
-
-function ignore({ verdicts }: Settings, variable: string, reason: string): void {
+export function ignore({ verdicts }: Settings, variable: string, reason: string): void {
   verdicts.log("warn", "ignored environment variable", { "environment-variable": variable, reason });
 }
 
@@ -195,7 +175,7 @@ export function misspelledVariable(flagName: string, environment: Environment): 
 }
 
 /** Unless the environment `isRead`, only unknown `KEELSON_` variables are logged, since etcd logs none then. */
-function checkUnknown(environment: Environment, settings: Settings, isRead: boolean): void {
+export function checkUnknown(environment: Environment, settings: Settings, isRead: boolean): void {
   const known = knownVariables();
   const unprotected = [
     ...SECURITY_FLAGS.filter((name) => !settings.isSet(name)).map(variableName),

@@ -55,6 +55,8 @@ export interface Flag {
   readonly allowsAllIfEmpty?: boolean;
   /** The flag's value is kept out of the log and of `keelson config`. */
   readonly isSecret?: boolean;
+  /** The flag concerns access, TLS or the backup, although its group does not. See `SENSITIVE_FLAGS`. */
+  readonly isSensitive?: boolean;
   /** SIGHUP reloads this flag from the configuration file. */
   readonly isLive?: boolean;
   /**

@@ -18,7 +18,6 @@ export {
   type Environment,
   misspelledVariable,
   readEnvironment,
-  reportOverridden,
   variableName,
   variableNames,
 } from "./environment.ts";
@@ -26,7 +25,7 @@ export { fileKey } from "./file_keys.ts";
 export { defaultValue, type Flag, type FlagValue, readOrigins } from "./flag.ts";
 export { type FlagConfig, readFlagConfig } from "./flag_config.ts";
 export { helpText } from "./help.ts";
-export { refuseOverridden } from "./overridden.ts";
+export { checkOverridden } from "./overridden.ts";
 export { parseArguments, withoutSecrets } from "./parse.ts";
 export { Settings } from "./settings.ts";
 export { findFlag, FLAGS, RAFT_TIMEOUT_MS_MIN } from "./table.ts";

@@ -1,4 +1,4 @@
-/** Refuses a flag or a variable that concerns access, TLS, auditing or the backup, if a configuration file overrides it. */
+/** Judges the flags and variables that a configuration file overrides. */
 
 import { realpathSync } from "node:fs";
 import { resolve } from "node:path";
@@ -6,12 +6,12 @@ import { isDeepStrictEqual } from "node:util";
 import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { attempt } from "../../base/errors/attempt.ts";
 import { SLIPS } from "../../terminal/command_line/mod.ts";
-import { type Environment, neededFlagOf, variableName, variableNames } from "./environment.ts";
+import { checkUnknown, type Environment, ignore, neededFlagOf, variableName, variableNames } from "./environment.ts";
 import { fileKey } from "./file_keys.ts";
 import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
 import type { Settings } from "./settings.ts";
 import { FLAGS } from "./table.ts";
-import { SENSITIVE_FLAGS } from "./verdicts.ts";
+import { PROTECTION_FLAGS, SENSITIVE_FLAGS } from "./verdicts.ts";
 
 interface Given {
   /** The flag or variable, as the operator wrote it. */
@@ -19,24 +19,41 @@ interface Given {
   readonly value: FlagValue;
 }
 
-/** Throws unless the file's `settings` have the effect of all such `flags` and variables. */
-export function refuseOverridden(flags: Settings, environment: Environment, settings: Settings): void {
+/**
+ * Throws unless the file's `settings` have the effect of all `flags` and variables that concern access, TLS, auditing or
+ * the backup. Also throws for a misspelled security variable. Warns of Keelson's other overridden settings.
+ */
+export function checkOverridden(flags: Settings, environment: Environment, settings: Settings): void {
+  checkUnknown(environment, settings, false);
   const isMeant = (name: string): boolean =>
     settings.isSet(name) || flags.isSet(name) || variableNames(name).some((variable) => environment[variable]);
   for (const flag of FLAGS) {
     const { name } = flag;
-    // Clients read the secret's variable too, so an operator's shell may name a personal copy.
-    if (name === "secret-file" && settings.isSet(name) && !flags.isSet(name)) continue;
     const given = flags.isSet(name)
       ? { setting: `--${name}`, value: flags.value(name) }
       : variableOf(flag, environment);
-    if (given === undefined || !isMeant(neededFlagOf(name) ?? name) || !isLost(flag, given, settings)) continue;
-    const result = settings.isSet(name) ? `with the file's ${name}` : `without --${name}`;
-    throw new Error(
-      `${given.setting} ${SLIPS.overridden}, so the member would run ${result}: ` +
-        `set ${fileKey(name)!.join(".")} in the configuration file to the same value, or remove it`,
-    );
+    if (given !== undefined && isMeant(neededFlagOf(name) ?? name) && isLost(flag, given, settings)) {
+      const result = settings.isSet(name) ? `with the file's ${name}` : `without --${name}`;
+      throw new Error(
+        `${given.setting} ${SLIPS.overridden}, so the member would run ${result}: ` +
+          `set ${fileKey(name)!.join(".")} in the configuration file to the same value, or remove it`,
+      );
+    }
+    if (flag.isOwn) warnOf(name, flags, environment, settings);
   }
+}
+
+/** Logs the `KEELSON_` variable of an own flag, and doubts a flag or variable that the file does not replace. */
+function warnOf(name: string, flags: Settings, environment: Environment, settings: Settings): void {
+  if (environment[variableName(name)]) ignore(settings, variableName(name), "--config-file overrides it");
+  if (settings.isSet(name)) return;
+  // An empty protection shows that one was meant, so it is refused as it is without a file.
+  const isProtection = PROTECTION_FLAGS.includes(name);
+  const variable = variableNames(name).find((one) => isProtection ? one in environment : environment[one]);
+  const setting = flags.isSet(name) ? `--${name}` : variable;
+  if (setting === undefined) return;
+  const isEmpty = flags.isSet(name) ? flags.verdicts.dropped(name) !== undefined : !environment[setting];
+  settings.verdicts.doubt(name, setting, isProtection && isEmpty ? "empty" : "overridden");
 }
 
 /** Images set many variables to their defaults, and scripts use some names for values of their own. Neither counts. */
@@ -53,6 +70,8 @@ function variableOf(flag: Flag, environment: Environment): Given | undefined {
 }
 
 function isLost({ name, kind }: Flag, { setting, value }: Given, settings: Settings): boolean {
+  // Clients read the secret's variable too, so an operator's shell may name a personal copy.
+  if (name === "secret-file" && settings.isSet(name) && setting !== `--${name}`) return false;
   if (SENSITIVE_FLAGS.includes(name)) {
     return !isDeepStrictEqual(effectOf(name, value), effectOf(name, settings.value(name)));
   }
@@ -72,6 +91,6 @@ function isLost({ name, kind }: Flag, { setting, value }: Given, settings: Setti
 /** One file can have several paths, and the order of a list has no effect. */
 function effectOf(name: string, value: FlagValue): unknown {
   if (Array.isArray(value)) return new Set(value);
-  if (!name.endsWith("-file") || typeof value !== "string" || value === "") return value;
+  if (!/-(?:file|cert|key|cacert)$/.test(name) || typeof value !== "string" || value === "") return value;
   return attempt(() => realpathSync(value)) ?? resolve(value);
 }

@@ -42,6 +42,9 @@ const TLS_VERSION = v.picklist(
 );
 const zeroAs = (value: number): v.GenericSchema<number> => v.pipe(NOT_NEGATIVE, v.transform((set) => set || value));
 
+const SENSITIVE = { isSensitive: true } as const;
+const CREDENTIAL = { isSensitive: true, isSecret: true } as const;
+
 const CHECKPOINTS = "No effect: background checkpoints write the database.";
 
 const MEMBER = group("Member", [
@@ -143,8 +146,14 @@ const MEMBER = group("Member", [
     "0",
     "Memory of the member that --front-threads=auto assumes at most, such as a pod's request (0: the memory limit).",
   ),
-  etcd("enable-grpc-gateway", "bool", "true", "Serve the JSON gateway under /v3/."),
-  own("http-keys", "bool", "false", "Serve keys over plain HTTP under /kv, for curl, fetch and EventSource."),
+  etcd("enable-grpc-gateway", "bool", "true", "Serve the JSON gateway under /v3/.", SENSITIVE),
+  own(
+    "http-keys",
+    "bool",
+    "false",
+    "Serve keys over plain HTTP under /kv, for curl, fetch and EventSource.",
+    SENSITIVE,
+  ),
   etcd("raft-read-timeout", "duration", "5s", "Read timeout of peer connections, at least 5s.", {
     schema: RAFT_TIMEOUT,
   }),
@@ -180,18 +189,20 @@ const CLUSTERING = group("Clustering", [
   own("cluster-size-file", "string", "", "File that holds the cluster size; a change needs no restart."),
   own("cluster-address", "string", "", "This member's host[:port], where it cannot be detected."),
   own("leader-priority", "uint", "1", "Leadership moves to the highest priority (0: lead only if no other can)."),
-  own("restore-if-empty", "bool", "false", "Restore the cluster from --backup-to if all members are empty."),
+  own("restore-if-empty", "bool", "false", "Restore the cluster from --backup-to if all members are empty.", SENSITIVE),
   own(
     "restore-from",
     "string",
     "",
     "If all members are empty, start as a copy of the backup at this URL, which is only read.",
+    SENSITIVE,
   ),
   own(
     "restore-to-last-readable",
     "bool",
     "false",
     "Let --restore-if-empty and --restore-from use a backup whose later changes are missing or damaged.",
+    SENSITIVE,
   ),
   etcd(
     "initial-advertise-peer-urls",
@@ -216,12 +227,12 @@ const CLUSTERING = group("Clustering", [
   ),
   own("join", "set", "", "Client URLs of a running cluster that this new member adds itself to."),
   own("join-as", "choice", "voter", "Whether to join as a voter or stay a learner.", { choices: ["voter", "learner"] }),
-  own("join-cacert", "string", "", "CA bundle that verifies that cluster (default: --trusted-ca-file)."),
-  own("join-cert", "string", "", "Client certificate for joining (default: this member's)."),
-  own("join-key", "string", "", "Private key for --join-cert."),
-  own("join-user", "string", "", "User with permission to add members, as name:password.", { isSecret: true }),
-  own("join-password", "string", "", "Password for --join-user.", { isSecret: true }),
-  own("join-token", "string", "", "Auth token to use instead of --join-user.", { isSecret: true }),
+  own("join-cacert", "string", "", "CA bundle that verifies that cluster (default: --trusted-ca-file).", SENSITIVE),
+  own("join-cert", "string", "", "Client certificate for joining (default: this member's).", SENSITIVE),
+  own("join-key", "string", "", "Private key for --join-cert.", SENSITIVE),
+  own("join-user", "string", "", "User with permission to add members, as name:password.", CREDENTIAL),
+  own("join-password", "string", "", "Password for --join-user.", CREDENTIAL),
+  own("join-token", "string", "", "Auth token to use instead of --join-user.", CREDENTIAL),
   etcd("strict-reconfig-check", "bool", "true", "Reject membership changes that would lose the quorum."),
   etcd(
     "pre-vote",
@@ -269,13 +280,19 @@ const DISCOVERY = group("Discovery", [
   etcd("discovery-keepalive-timeout", "duration", "6s", "Time to wait for the response to that ping.", {
     schema: v.number(),
   }),
-  etcd("discovery-insecure-transport", "bool", "true", "Connect to the discovery service without TLS."),
-  etcd("discovery-insecure-skip-tls-verify", "bool", "false", "Do not verify the discovery service's certificate."),
-  etcd("discovery-cert", "string", "", "Client certificate for the discovery service."),
-  etcd("discovery-key", "string", "", "Private key for --discovery-cert."),
-  etcd("discovery-cacert", "string", "", "CA bundle that verifies the discovery service."),
-  etcd("discovery-user", "string", "", "User at the discovery service: name or name:password.", { isSecret: true }),
-  etcd("discovery-password", "string", "", "Password for --discovery-user.", { isSecret: true }),
+  etcd("discovery-insecure-transport", "bool", "true", "Connect to the discovery service without TLS.", SENSITIVE),
+  etcd(
+    "discovery-insecure-skip-tls-verify",
+    "bool",
+    "false",
+    "Do not verify the discovery service's certificate.",
+    SENSITIVE,
+  ),
+  etcd("discovery-cert", "string", "", "Client certificate for the discovery service.", SENSITIVE),
+  etcd("discovery-key", "string", "", "Private key for --discovery-cert.", SENSITIVE),
+  etcd("discovery-cacert", "string", "", "CA bundle that verifies the discovery service.", SENSITIVE),
+  etcd("discovery-user", "string", "", "User at the discovery service: name or name:password.", CREDENTIAL),
+  etcd("discovery-password", "string", "", "Password for --discovery-user.", CREDENTIAL),
   etcd("discovery-fallback", "choice", "exit", "Action when discovery fails; only exit is supported.", {
     choices: ["exit", "proxy"],
     schema: v.literal("exit", 'v2 proxy is deprecated, and --discovery-fallback can\'t be configured as "proxy"'),
@@ -471,7 +488,7 @@ const OBSERVABILITY = group("Observability", [
   etcd("warning-apply-duration", "duration", "100ms", "Log entries that take longer than this to apply.", {
     isLive: true,
   }),
-  etcd("enable-pprof", "bool", "false", "Serve profiles under /debug/pprof/ on the client port."),
+  etcd("enable-pprof", "bool", "false", "Serve profiles under /debug/pprof/ on the client port.", SENSITIVE),
   etcd("metrics", "string", "basic", "Level of detail: basic, or extensive for a latency histogram per RPC.", {
     choices: ["basic", "extensive"],
   }),

@@ -25,9 +25,10 @@ export const SECURITY_FLAGS: readonly string[] = FLAGS
   .filter(({ name, group }) => ["Security", "Authentication", "Audit"].includes(group) || name === "backup-key-file")
   .map(({ name }) => name);
 
-/** The flags that concern access or the backup. */
-export const SENSITIVE_FLAGS: readonly string[] = FLAGS.map(({ name }) => name)
-  .filter((name) => SECURITY_FLAGS.includes(name) || /^(?:backup|restore)-/.test(name));
+/** The flags that concern access, TLS, auditing or the backup. */
+export const SENSITIVE_FLAGS: readonly string[] = FLAGS
+  .filter(({ name, group, isSensitive }) => isSensitive || group === "Backup" || SECURITY_FLAGS.includes(name))
+  .map(({ name }) => name);
 
 /** A member that lacks one of these is open, or stores data unprotected, so a slip that drops one is an error. */
 export const PROTECTION_FLAGS: readonly string[] = [
@@ -51,7 +52,7 @@ export const LOSABLE_FLAGS: readonly string[] = [
 ];
 
 /** With these slips a flag has no value at all. */
-const DROPPING: readonly Slip[] = ["empty", "overridden", "joined", "swallowing"];
+const DROPPING: readonly Slip[] = ["empty", "joined", "swallowing"];
 
 export class Verdicts {
   readonly #byFlag = new Map<string, Doubt>();
@@ -95,10 +96,8 @@ export class Verdicts {
   dropped(flagName: string): string | undefined {
     const doubt = this.#byFlag.get(flagName);
     if (doubt === undefined || !DROPPING.includes(doubt.slip)) return undefined;
-    const remedy = doubt.slip === "overridden" ? `set ${flagName} in the configuration file` : "correct it";
-    return `${doubt.setting} ${
-      SLIPS[doubt.slip]
-    }, so the member would run without --${flagName}: ${remedy}, or remove it`;
+    const effect = `so the member would run without --${flagName}`;
+    return `${doubt.setting} ${SLIPS[doubt.slip]}, ${effect}: correct it, or remove it`;
   }
 
   /** Returns the error text if a setting that was meant as this flag has no effect. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { findFlag, FLAGS, readEnvironment, reportOverridden, Settings } from "../../../src/config/flags/mod.ts";
+import { checkOverridden, findFlag, FLAGS, readEnvironment, Settings } from "../../../src/config/flags/mod.ts";
 import { readFileSettings } from "../../../src/config/flags/file.ts";
 import { notesOf } from "./notes.ts";
 
@@ -90,7 +90,7 @@ test.each([
   ["ETCD_TRUSTED_CAFILE", "ETCD_TRUSTED_CA_FILE"],
   ["KEELSON_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"],
 ])("%s prevents the start, unless %s is set too", (written, meant) => {
-  for (const read of [readEnvironment, reportOverridden.bind(null, new Settings())]) {
+  for (const read of [readEnvironment, checkOverridden.bind(null, new Settings())]) {
     expect(() => read({ [written]: "true" }, new Settings())).toThrow(`looks like the security setting ${meant}`);
   }
   readEnvironment({ [written]: "true", [meant]: "true" }, new Settings());
@@ -115,8 +115,8 @@ test("a near miss of a security key in a file prevents the start", () => {
 });
 
 test("a KEELSON_ variable that a configuration file overrides is reported", () => {
-  expect(notesOf(reportOverridden.bind(null, new Settings()), { KEELSON_BACKUP_TO: "/b", ETCD_NAME: "a" }))
+  expect(notesOf(checkOverridden.bind(null, new Settings()), { KEELSON_MAX_CALLS: "9", ETCD_NAME: "a" }))
     .toMatchObject([
-      { level: "warn", fields: { "environment-variable": "KEELSON_BACKUP_TO" } },
+      { level: "warn", fields: { "environment-variable": "KEELSON_MAX_CALLS" } },
     ]);
 });

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { readFileSettings } from "../../../src/config/flags/file.ts";
-import { FLAGS, parseArguments, refuseOverridden, Settings } from "../../../src/config/flags/mod.ts";
+import { checkOverridden, fileKey, FLAGS, parseArguments, Settings } from "../../../src/config/flags/mod.ts";
 
 function start(file: string, args: string[], environment: Record<string, string> = {}): void {
   const [flags, settings] = [new Settings(), new Settings()];
   parseArguments(args, flags);
   readFileSettings(file, settings);
-  refuseOverridden(flags, environment, settings);
+  checkOverridden(flags, environment, settings);
 }
 
 test("every file of the groups for TLS and authentication is refused beside a configuration file that lacks it", () => {
@@ -15,6 +15,23 @@ test("every file of the groups for TLS and authentication is refused beside a co
   expect(names).toContain("client-crl-file");
   for (const name of names) {
     expect(() => start("auth-oidc-issuer: https://a", [`--${name}=f`])).toThrow(`would run without --${name}`);
+  }
+});
+
+test("a flag of any group that is about a credential, TLS or what a port serves is refused until the file has it", () => {
+  const about = /TLS|certificate|CA bundle|Private key|password|Auth token|^Serve |backup/i;
+  const flags = FLAGS.filter(({ name, help, kind, defaultText }) =>
+    about.test(help) && (kind === "bool" || (kind === "string" && defaultText === "")) && name !== "backup-to"
+  );
+  expect(flags.map(({ name }) => name))
+    .toEqual(expect.arrayContaining(["discovery-cacert", "join-token", "enable-pprof", "enable-grpc-gateway"]));
+  const needed = { "backup-to": "file:///b", "auth-oidc-issuer": "https://a" };
+  for (const { name, kind, defaultText } of flags) {
+    const value = kind === "bool" ? defaultText === "false" : "x";
+    const args = [`--${name}=${value}`];
+    expect(() => start(JSON.stringify(needed), args)).toThrow(`--${name} is ignored`);
+    const entry = fileKey(name)!.reduceRight((inner: unknown, key) => ({ [key]: inner }), value) as object;
+    expect(() => start(JSON.stringify({ ...needed, ...entry }), args)).not.toThrow();
   }
 });
 
@@ -51,6 +68,8 @@ test.each<[string, string, string[], Record<string, string>]>([
   ["an image's defaults", "client-transport-security: { client-cert-auth: true }", [], {
     ETCD_CLIENT_CERT_AUTH: "false",
     ETCD_AUTO_TLS: "false",
+    ETCD_ENABLE_PPROF: "false",
+    ETCD_ENABLE_GRPC_GATEWAY: "true",
     ETCD_CERT_FILE: "",
   }],
   ["a script's own variables", "name: a", [], { ETCD_BACKUP_INTERVAL: "1h", ETCD_BACKUP_RETENTION: "seven" }],
