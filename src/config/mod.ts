@@ -43,5 +43,5 @@ export type { JoinSettings } from "./join_settings.ts";
 export { type Configured, LiveConfig } from "./live_config.ts";
 export { type MembersIn, placeMember, UnplacedError } from "./placement.ts";
 export type { PortSecurity } from "./port_security.ts";
-export { openProvider } from "./provider.ts";
+export { keyFileProblem, openProvider } from "./provider.ts";
 export { chooseValueCacheSize } from "./value_cache.ts";

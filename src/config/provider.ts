@@ -1,6 +1,6 @@
 /** The identity provider that the flags `--auth-oidc-*` describe. */
 
-import type { Condition } from "../base/conditions/condition.ts";
+import { type Condition, conditionOf } from "../base/conditions/condition.ts";
 import { reading } from "../base/errors/reading.ts";
 import { fileText } from "../base/text/file_text.ts";
 import { readFileSync } from "node:fs";
@@ -77,6 +77,25 @@ export function providerProblem(settings: Settings): string | undefined {
   return undefined;
 }
 
+/** Returns what keeps the JWKS file from verifying any token, or undefined if it has a key or there is no such file. */
+export function keyFileProblem({ keys }: ProviderSettings): string | undefined {
+  if (!isKeyFile(keys)) return undefined;
+  try {
+    return countKeys(keys) === 0 ? `the member ${conditionOf("OIDC_KEYS_EMPTY").text}` : undefined;
+  } catch (error) {
+    return `the member refuses to start: ${(error as Error).message}`;
+  }
+}
+
+function isKeyFile(keys: string): boolean {
+  return keys !== "" && !isSecure(keys);
+}
+
+/** Returns the number of usable keys in a JWKS file. Throws an Error that names the flag. */
+function countKeys(path: string): number {
+  return reading(`--${PREFIX}jwks`, () => readKeySet(fileText(readFileSync(path)))).length;
+}
+
 /**
  * Creates the verifier of OIDC tokens. If the JWKS or CA file is unusable, throws an Error that names its flag. An
  * unreachable provider is not an error here: its keys are requested again later.
@@ -97,10 +116,9 @@ function keySource(
   { issuer, keys, caFile }: ProviderSettings,
   log: Logger,
 ): { readonly load: () => Promise<string>; readonly cas?: WatchedFiles<CaBundle> } {
-  if (keys !== "" && !isSecure(keys)) {
-    const readFile = () => fileText(readFileSync(keys));
-    reading(`--${PREFIX}jwks`, () => readKeySet(readFile()));
-    return { load: () => Promise.resolve().then(readFile) };
+  if (isKeyFile(keys)) {
+    countKeys(keys);
+    return { load: () => Promise.resolve().then(() => fileText(readFileSync(keys))) };
   }
   return reading(`--${PREFIX}ca-file`, () => {
     const cas = watchCaBundle(caFile, ([path], error) => {

@@ -18,6 +18,7 @@ import {
   findDefaultHost,
   FLAGS,
   helpText,
+  keyFileProblem,
   LiveConfig,
   loadFileReader,
   makeConfig,
@@ -92,6 +93,8 @@ export async function run(
       // When the member runs, its archiver logs this.
       const short = retentionCondition(start.config.backupRetentionMs);
       if (short !== undefined) log.warn(`the member ${short.text}`, { remedy: short.remedy });
+      const unusable = start.config.provider && keyFileProblem(start.config.provider);
+      if (unusable !== undefined) log.warn(unusable, { path: start.config.provider!.keys });
       warnOfRefusals(start, environment, log);
       print(1, configText(start.settings));
       return 0;
