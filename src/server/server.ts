@@ -318,7 +318,8 @@ async function mayFoundOverBackup({ config, piloted }: MemberStart): Promise<boo
 async function startMember(start: MemberStart): Promise<Member> {
   const { config, live, log, transport, statistics, onFatal, piloted, access } = start;
   const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
-  // Opening the directory creates the database file, and a restore that the refusal advises needs an empty directory.
+  // This may wait for the backup until the process is killed. An open directory would then keep its empty database
+  // file, and a restore would refuse it.
   const early = await mayFoundOverBackup(start) ? await originOf(start) : undefined;
   return await Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,

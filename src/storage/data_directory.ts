@@ -25,7 +25,7 @@
 
 import { type Disk, DiskError } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
-import { Database, TEMPORARY_NAME } from "./database.ts";
+import { Database, DATABASE_NAME, TEMPORARY_NAME } from "./database.ts";
 import { DataDirectoryError } from "./error.ts";
 import { type IndexFile, indexFilesOf } from "./index_file.ts";
 import { cleanPath, parentOf } from "../io/path.ts";
@@ -61,8 +61,13 @@ export class DataDirectory {
   readonly index: IndexFile;
   /** The index file for the new database while a rewrite is in progress. */
   readonly nextIndex: IndexFile;
+  readonly #disk: Disk;
+  /** What `open` has created for the lock: the database file, and then its parents up to `member`. */
+  readonly #created: string[];
 
   private constructor(
+    disk: Disk,
+    created: string[],
     path: string,
     walPath: string,
     hasWal: boolean,
@@ -71,6 +76,8 @@ export class DataDirectory {
     index: IndexFile,
     nextIndex: IndexFile,
   ) {
+    this.#disk = disk;
+    this.#created = created;
     this.path = path;
     this.walPath = walPath;
     this.hasWal = hasWal;
@@ -86,9 +93,14 @@ export class DataDirectory {
     const path = cleanPath(options.path);
     const snapPath = `${path}/member/snap`;
     const walPath = options.walPath === "" ? `${path}/member/wal` : cleanPath(options.walPath);
+    const created: string[] = [];
     let database: Database | undefined;
     try {
       await checkPermissions(disk, path, log);
+      for (const one of [`${snapPath}/${DATABASE_NAME}`, snapPath, parentOf(snapPath)]) {
+        if (await disk.stat(one) !== undefined) break;
+        created.push(one);
+      }
       await createDurably(disk, snapPath);
       if (options.walPath !== "") await createDurably(disk, parentOf(walPath));
       await probe(disk, `${path}/.touch`);
@@ -101,9 +113,9 @@ export class DataDirectory {
       });
       await snapshots.tidy();
       const hasWal = await Wal.exists(disk, walPath);
-      return new DataDirectory(path, walPath, hasWal, database, snapshots, index, nextIndex);
+      return new DataDirectory(disk, created, path, walPath, hasWal, database, snapshots, index, nextIndex);
     } catch (error) {
-      await database?.close();
+      if (database !== undefined) await release(disk, database, created);
       if (!(error instanceof DiskError)) throw error;
       throw new DataDirectoryError(
         `cannot use data directory ${path}: ${error.message}; give this user access to it, or choose another one`,
@@ -112,10 +124,36 @@ export class DataDirectory {
     }
   }
 
-  /** Gives up the lock. */
+  /** Gives up the lock. If no database has been written, this removes the files that `open` has created for the lock. */
   async close(): Promise<void> {
-    await this.database.close();
+    await release(this.#disk, this.database, this.#created.splice(0));
   }
+}
+
+/**
+ * A refused start must leave no empty database, since a restore would then refuse the directory. The removal comes
+ * first, because the lock keeps other processes from putting files there meanwhile.
+ */
+async function release(disk: Disk, database: Database, created: readonly string[]): Promise<void> {
+  try {
+    await removeUnused(disk, created);
+  } catch (error) {
+    // A start treats an empty database file like a missing one, so what remains does it no harm.
+    if (!(error instanceof DiskError)) throw error;
+  } finally {
+    await database.close();
+  }
+}
+
+/** Removes the file if it is empty, together with those of its `parents` that hold nothing else. */
+async function removeUnused(disk: Disk, [file, ...parents]: readonly string[]): Promise<void> {
+  if (file === undefined || (await disk.stat(file))?.size !== 0) return;
+  let outermost: string | undefined;
+  for (const parent of parents) {
+    if ((await disk.list(parent)).length > 1) break;
+    outermost = parent;
+  }
+  await (outermost === undefined ? disk.remove(file) : disk.removeDirectory(outermost));
 }
 
 /**

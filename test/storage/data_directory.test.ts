@@ -63,3 +63,27 @@ test("a directory that cannot be written to is named", async () => {
   });
   await expect(DataDirectory.open(disk, options)).rejects.toThrow("cannot use data directory data/default.etcd: ");
 });
+
+test.each([
+  [["autopilot.json"]],
+  [["member/history"]],
+  [["member/wal/0000000000000000-0000000000000000.wal"]],
+  [["member/snap/0000000000000006.snap.db"]],
+  [["member/snap/db"]],
+])("a directory with %j is closed as it was found if no database was written", async (names) => {
+  const disk = new SimulatedDisk({ seed: 1 });
+  for (const name of names) disk.place(`${options.path}/${name}`, new Uint8Array(0));
+  const found = disk.contents();
+  await (await DataDirectory.open(disk, options)).close();
+  expect(disk.contents()).toEqual(found);
+});
+
+test("a process that finds the lock taken removes nothing, and a written database stays", async () => {
+  const disk = new SimulatedDisk({ seed: 1 });
+  const opened = await Promise.allSettled([DataDirectory.open(disk, options), DataDirectory.open(disk, options)]);
+  const [directory, ...others] = opened.flatMap((one) => one.status === "fulfilled" ? [one.value] : []);
+  expect(others).toEqual([]);
+  await directory.database.rewrite([], { turn: () => Promise.resolve(), check: () => {} });
+  await directory.close();
+  expect(await disk.list(directory.snapshots.path)).toEqual(["db"]);
+});

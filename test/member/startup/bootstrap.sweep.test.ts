@@ -100,8 +100,7 @@ describe.each([["begins", BEGUN], ["joins", JOINED]] as const)("a member that %s
   test("leaves nothing behind when it is refused", async () => {
     const disk = new SimulatedDisk({ seed: 1 });
     await expect(start(disk, never)).rejects.toThrow("of no interest");
-    expect(await disk.list("data/member")).toEqual(["snap"]);
-    expect(await disk.list("data/member/snap")).toEqual(["db"]);
+    expect(await disk.list("data")).toEqual([]);
     await close(await start(disk.kill({ seed: 1 }), () => Promise.resolve(origin)));
   });
 });

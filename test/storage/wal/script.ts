@@ -91,7 +91,8 @@ export class WalScript {
         return "";
       case "close":
         await this.#wal!.close();
-        await this.#directory!.close();
+        // The scripts write no database, so closing the directory would also remove its empty file.
+        await this.#directory!.database.close();
         return "";
       case "kill":
         this.#disk = this.#disk.kill(this.#diskOptions(1));
