@@ -12,7 +12,7 @@ export class LeaseRows {
   readonly #sorted: SortedLeases;
 
   constructor(snapshot: LeaseSnapshot) {
-    this.#sorted = new SortedLeases(snapshot);
+    this.#sorted = SortedLeases.of(snapshot);
   }
 
   /** Does one step of about `budget` leases. Returns true once the rows are sorted. */

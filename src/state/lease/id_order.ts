@@ -16,7 +16,7 @@ export class IdOrder {
   #changeCount = 0;
 
   constructor(snapshot: LeaseSnapshot) {
-    this.#sorted = new SortedLeases(snapshot);
+    this.#sorted = SortedLeases.of(snapshot);
   }
 
   get isOutdated(): boolean {

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { SortedLeases } from "../../../src/state/lease/mod.ts";
 import { LeaseTable } from "../../../src/state/lease/table.ts";
 
 function idsAfter(table: LeaseTable, after: bigint): bigint[] {
@@ -24,4 +25,15 @@ test("an order is replaced after many changes, and the new one is complete", () 
   const ids = Array.from({ length: 10_100 }, (_, i) => BigInt(i + 1));
   for (const id of ids.toReversed()) table.add(id, 10, 0);
   expect([table.idOrder() === order, idsAfter(table, 0n)]).toEqual([false, ids]);
+});
+
+test("leases are sorted again only after one has changed", () => {
+  const table = new LeaseTable(1);
+  for (const id of [5n, 9n, 2n]) table.add(id, 10, 0);
+  const needsWork = (): boolean => !SortedLeases.of(table.snapshot()).step(0);
+  expect(needsWork()).toBe(true);
+  while (!SortedLeases.of(table.snapshot()).step(1));
+  expect(needsWork()).toBe(false);
+  table.add(3n, 10, 0);
+  expect(needsWork()).toBe(true);
 });
