@@ -122,6 +122,16 @@ test("history -w json omits the value of a Secret, text or binary, until it is a
   expect(await json(...args, "--reveal")).toMatchObject([{ value: "hunter2" }, { valueBase64: "/w==" }]);
 });
 
+test("history --prefix shows every value of a history that it does not keep in memory", async () => {
+  const values = Array.from({ length: 70 }, (_, i) => String(i).padEnd(100_000, "."));
+  for (const [i, value] of values.entries()) await etcd.put(`long/${i % 3}`, value);
+  await etcd.delete("long/0");
+  const [deleted, ...puts] = await json("history", "long/", "--prefix", "--limit=0");
+  expect(deleted).toMatchObject({ type: "DELETE", key: "long/0" });
+  expect(puts.map(({ value }: { value: string }) => values.indexOf(value))).toEqual([...values.keys()].reverse());
+  expect(await json("history", "long/", "--prefix", "--limit=33")).toEqual([deleted, ...puts.slice(0, 32)]);
+});
+
 test("history --diff shows what each change did, as far as the history has it", async () => {
   const first = await etcd.put("conf", '{"a":1,"b":2}');
   await etcd.put("conf", '{"a":1,"b":3}');

@@ -22,7 +22,7 @@ export async function history(invocation: Invocation): Promise<void> {
   const session = isPrefix
     ? await openListing(invocation)
     : await openInspection(invocation, key, "`history --prefix` shows changes, without their times");
-  const pages = isPrefix ? [await prefixChanges(session, key, limit)] : keyChanges(session, key, limit);
+  const pages = isPrefix ? prefixChanges(session, key, limit) : keyChanges(session, key, limit);
   let [count, more, compact_revision] = [0, false, 0n];
   /** Holds one page at a time, since all values of a key may not fit in memory. */
   async function* changes(): AsyncGenerator<Change> {

@@ -11,6 +11,8 @@ import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 
 /** The largest page that a member returns. */
 export const PAGE_MAX = 1000n;
+/** How many reads a command has open at once, so that it does not wait for one round trip per row. */
+export const CONCURRENT_READS_MAX = 32;
 /** In the simple format, these columns are aligned to the left, and the others to the right. */
 const TEXT_COLUMNS = ["key", "lock", "state", "lease", "holder"];
 

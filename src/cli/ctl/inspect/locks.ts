@@ -16,12 +16,10 @@ import { Lease } from "../../../client/messages/mod.ts";
 import { badArguments, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { leaseIdText } from "../../../terminal/output/mod.ts";
 import { listLeases, ttlText } from "./leases.ts";
-import { limitOf, openInspection, openListing, readerOf, showTitled } from "./listing.ts";
+import { CONCURRENT_READS_MAX, limitOf, openInspection, openListing, readerOf, showTitled } from "./listing.ts";
 import { excerptOf } from "./value_text.ts";
 
 const STATES = { holder: "holds", waiter: "waits", blocker: "blocks" } as const;
-/** The number of locks whose oldest key is read at the same time. */
-const CONCURRENT_READS_MAX = 32;
 const BLOCKED_NOTE = "Clients wait for every older key under the lock's name. Give the lock a name of its own.\n";
 const NONE_LISTED_NOTE = "No key that you may read has the form NAME/LEASE_ID, as the locks of etcd's clients do.\n" +
   "Other libraries lock a single leased key; `locks NAME` and `leases` show those.\n";

@@ -84,7 +84,7 @@ export async function historyDoubt(session: Session, prefix: Uint8Array): Promis
   const count = { ...prefixRange(prefix), count_only: true };
   const current = await session.call(KV.range, count);
   if (current.count > 0n) return undefined;
-  const { changes: [last] } = await prefixChanges(session, prefix, 1);
+  const [{ changes: [last] }] = await Array.fromAsync(prefixChanges(session, prefix, 1));
   if (last === undefined) return undefined;
   // A compaction at the revision of a deletion keeps the deletion, but not the value before it.
   const isReadable = await session.call(KV.range, { ...count, revision: last.kv!.mod_revision - 1n }).then(
