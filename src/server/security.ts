@@ -59,6 +59,8 @@ export async function openSecurity(
       : undefined,
     peer: await Security.open(peer, log, "peer", onRefused),
   };
+  security.client?.watchFiles();
+  security.peer.watchFiles();
   security.client?.checkOwnCertificates(secureHosts(config.advertiseClientUrls));
   if (config.listenPeerUrls.some(({ scheme }) => isSecureScheme(scheme))) {
     security.peer.checkOwnCertificates(secureHosts(config.initialAdvertisePeerUrls));

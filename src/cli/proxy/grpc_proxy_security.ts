@@ -42,7 +42,7 @@ export async function clientSecurity(
   const suites = flags.strings("listen-cipher-suites");
   const ciphers = suites.length === 0 ? undefined : openSslCiphers(suites);
   warnOfUnsupportedSuites(suites, log);
-  return new Security(
+  const security = new Security(
     {
       ...NOTHING,
       ...files,
@@ -55,6 +55,8 @@ export async function clientSecurity(
     log,
     "client",
   );
+  security.watchFiles();
+  return security;
 }
 
 export interface MemberSecurity {

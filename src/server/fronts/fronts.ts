@@ -13,13 +13,7 @@ import type { Metric } from "../../observability/prometheus/mod.ts";
 import type { Budget } from "../../transport/admission/mod.ts";
 import type { Method } from "../../transport/rpc/call/mod.ts";
 import { CoreRelay, Mirror, mirrorMemory, type RelayedServices } from "../../transport/rpc/relay/mod.ts";
-import {
-  type CertificateUse,
-  type RefusedHandshake,
-  type Security,
-  type TlsContents,
-  TRUST_LOOK_MS,
-} from "../../transport/tls/mod.ts";
+import type { CertificateUse, RefusedHandshake, Security, TlsContents } from "../../transport/tls/mod.ts";
 import { Front } from "./front.ts";
 import type { FrontUrls, Report, StateOrder } from "./messages.ts";
 import { frontMetrics } from "./metrics.ts";
@@ -71,12 +65,7 @@ export class Fronts {
   constructor(options: FrontsOptions) {
     this.#options = options;
     this.supervisor = new FrontSupervisor(this.#tasks, options.log);
-    const { security } = options;
-    if (security !== undefined) {
-      security.onFilesReloaded((contents) => this.#shareFiles(contents));
-      // Without clients nothing else reads a new CRL, whose revocations would be lost if the file then broke.
-      this.#tasks.every(TRUST_LOOK_MS, () => security.lookAtFiles());
-    }
+    options.security?.onFilesReloaded((contents) => this.#shareFiles(contents));
     for (let i = 0; !options.isOnDemand && i < options.countMax; i++) this.#startThread();
   }
 

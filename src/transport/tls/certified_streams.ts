@@ -4,7 +4,7 @@ import type { Logger } from "../../io/log.ts";
 import type { ByteStream, ChainRequest } from "../../io/net.ts";
 import { readCertificate } from "./certificate.ts";
 
-/** The interval at which the CAs and the CRL are checked for changes. */
+/** The interval at which the TLS files are checked for changes. */
 export const TRUST_LOOK_MS = 500;
 /** How long chains are verified before other work may run. */
 const SLICE_MS = 2;
@@ -38,8 +38,9 @@ export class CertifiedStreams {
   readonly #parts: CertifiedStreamsParts;
   readonly #streams = new Map<ByteStream, Certified>();
   #trust: Trust | undefined;
-  /** Whether a review is scheduled or in progress. Without streams there is none. */
+  /** Whether a review is scheduled or in progress. */
   #isActive = false;
+  #looksWhileIdle = false;
 
   constructor(parts: CertifiedStreamsParts) {
     this.#parts = parts;
@@ -52,8 +53,14 @@ export class CertifiedStreams {
     if (!this.#isActive) this.#schedule();
   }
 
+  /** Sets whether the trust is looked at while there are no streams. By default it is not. */
+  set looksWhileIdle(looks: boolean) {
+    this.#looksWhileIdle = looks;
+    if (!this.#isActive) this.#schedule();
+  }
+
   #schedule(): void {
-    this.#isActive = this.#streams.size > 0;
+    this.#isActive = this.#looksWhileIdle || this.#streams.size > 0;
     if (this.#isActive) setTimeout(() => this.#look(), TRUST_LOOK_MS).unref();
   }
 

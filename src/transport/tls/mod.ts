@@ -29,7 +29,6 @@
  */
 
 export { type Certificate, namesUser, readCertificate } from "./certificate.ts";
-export { TRUST_LOOK_MS } from "./certified_streams.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
 export { type ClientPaths, watchClientFiles } from "./client_files.ts";
 export { type CertificateUse, clientCertificateCondition } from "./client_certificates.ts";

@@ -157,7 +157,7 @@ export class Security {
     this.#streams = new CertifiedStreams({
       log,
       endpoint,
-      currentTrust: () => ({ bundle: this.#bundle, revoked: this.#revoked?.current ?? NOTHING_REVOKED }),
+      currentTrust: () => this.#lookAtFiles(),
       check: (certificates, usage, trust) => this.#checkAgain(certificates, usage, trust),
     });
     const onBroken = warningOfBroken(log);
@@ -284,14 +284,18 @@ export class Security {
     return { ...this.options, secret, contents: this.contents };
   }
 
-  /** Stops renewing the certificate from a secret. */
-  close(): void {
-    this.#derived?.close();
+  /**
+   * Reads changed files even while there are no connections, until `close`. A CRL's revocations would otherwise be lost
+   * if the file broke before the next handshake. One thread suffices, since the others `adopt` its contents.
+   */
+  watchFiles(): void {
+    this.#streams.looksWhileIdle = Object.values(this.#files).some((files) => files !== undefined);
   }
 
-  /** Reads the files that have changed. */
-  lookAtFiles(): void {
-    for (const files of Object.values(this.#files)) void files?.current;
+  /** Ends `watchFiles`, and stops renewing the certificate from a secret. */
+  close(): void {
+    this.#streams.looksWhileIdle = false;
+    this.#derived?.close();
   }
 
   get contents(): TlsContents {
@@ -365,6 +369,12 @@ export class Security {
     if (asClient !== undefined && (asClient !== asServer || this.#client !== this.#server)) {
       warn(this.#client!, asClient);
     }
+  }
+
+  /** Reads the files that have changed, and returns the trust that follows from them. */
+  #lookAtFiles(): Trust {
+    for (const pair of new Set([this.#server, this.#client])) void pair?.current;
+    return { bundle: this.#bundle, revoked: this.#revoked?.current ?? NOTHING_REVOKED };
   }
 
   #check({ certificates }: StreamSecurity): Certificate | undefined {

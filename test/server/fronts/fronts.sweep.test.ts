@@ -150,10 +150,11 @@ test("a change that a starting thread reads first reaches the main thread", asyn
 test("a port without clients reads a changed TLS file", async () => {
   using files = await tlsFiles();
   await using _port = await open(0, files.security);
+  files.security.watchFiles();
   const changed = `${readFileSync(files.key)}\n`;
   writeFileSync(files.key, changed);
   const keyInUse = () => new TextDecoder().decode(files.security.contents.server!.files[1]);
-  await until(() => keyInUse() === changed, "the changed key");
+  await until(() => keyInUse() === changed, "the changed key").finally(() => files.security.close());
 }, 60_000);
 
 test("a thread gets the key that the main thread has read from a pipe", async () => {

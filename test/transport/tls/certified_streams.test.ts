@@ -53,3 +53,19 @@ test("a change that lasts for only one look closes nothing", () => {
   state.revoked = revoked;
   expect(closedAfter(3)).toEqual([false, false]);
 });
+
+test("without streams the trust is looked at only for as long as that is wanted", () => {
+  const trust = { bundle: "", revoked: new Set<string>() };
+  const currentTrust = jest.fn(() => trust);
+  const certified = new CertifiedStreams({ log: silentLogger, endpoint: "peer", currentTrust, check() {} });
+  const lookCount = (): number => {
+    currentTrust.mockClear();
+    jest.advanceTimersByTime(3 * TRUST_LOOK_MS);
+    return currentTrust.mock.calls.length;
+  };
+  expect(lookCount()).toBe(0);
+  certified.looksWhileIdle = true;
+  expect(lookCount()).toBe(3);
+  certified.looksWhileIdle = false;
+  expect([lookCount(), lookCount()]).toEqual([1, 0]);
+});
