@@ -29,7 +29,9 @@ export function withClientLimits(
       const wait = caller.refusal === undefined
         ? share.admitRequest(clock, charge?.client)
         : guests.admit(method, call, caller, share, charge?.client);
-      if (wait !== undefined) throw tryLater(LIMIT_REASONS[wait.limit], { detail: wait.flag, waitMs: wait.waitMs });
+      if (wait === undefined) return;
+      const detail = wait.isShare ? `this client's share of ${wait.flag}` : wait.flag;
+      throw tryLater(LIMIT_REASONS[wait.limit], { detail, waitMs: wait.waitMs });
     };
     const handleCharged = (call: EitherCall, request: Uint8Array, caller: Caller, share: BudgetShare) => {
       const charge = new Charge(share, caller, clock);

@@ -101,8 +101,8 @@ export const REASONS = {
   TOO_MANY_CONNECTIONS: {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",
-    text: "keelson: too many connections (--max-connections, ulimit -n); retry later, or use another member",
-    cause: "The member has as many connections as it may have, or leaves the last ones to other addresses.",
+    text: "keelson: too many connections (#); retry later, or use another member",
+    cause: "The member has as many connections as it may have, or leaves the last ones to other addresses or to users.",
     remedy: "Raise --max-connections and the limit on file descriptors, or spread the clients over more members.",
   },
   CONNECTION_LIMIT_EXCEEDED: {
@@ -137,7 +137,8 @@ export const REASONS = {
   BUFFER_LIMIT_EXCEEDED: {
     status: "RESOURCE_EXHAUSTED",
     applied: "maybe",
-    text: "keelson: this client holds too much memory (--max-buffered-bytes); read responses or end calls, then retry",
+    text:
+      "keelson: this client holds too much memory (its share of --max-buffered-bytes, or --max-client-buffered-bytes); read responses or end calls, then retry",
     cause: "Too many bytes are buffered for the client.",
     remedy:
       "Read responses sooner, and request less data at once. Behind an HTTP proxy, set --max-buffered-bytes to 2.5 times the largest burst of requests, or let the proxy pass TCP through.",
@@ -167,7 +168,8 @@ export const REASONS = {
   TOO_MANY_HTTP_REQUESTS: {
     status: "UNAVAILABLE",
     applied: "no",
-    text: "keelson: too many requests at once (--max-buffered-bytes); retry when some of them have ended",
+    text:
+      "keelson: too many requests at once (a share of --max-buffered-bytes, or --max-client-buffered-bytes); retry when some of them have ended",
     cause: "Thousands of HTTP requests are in progress, of this client or of all.",
     remedy: "Wait for responses before sending more requests, or raise --max-buffered-bytes.",
   },

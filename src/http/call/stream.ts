@@ -3,7 +3,14 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
-import { type Holding, type MemoryBudget, Reservation, Scheduler, Use } from "../../transport/admission/mod.ts";
+import {
+  type Holding,
+  type LastingLimit,
+  type MemoryBudget,
+  Reservation,
+  Scheduler,
+  Use,
+} from "../../transport/admission/mod.ts";
 import {
   CANCELED,
   gatherMessage,
@@ -48,8 +55,11 @@ const BLOCKED_MS = 5;
 /** A stream yields to the scheduler after sending this many bytes of messages. */
 const TURN_SIZE = 64 * 1024;
 
-const NO_ROOM = tryLater("TOO_MANY_STREAMS", { detail: "--max-buffered-bytes" });
-const NO_ROOM_OF_CLIENT = tryLater("TOO_MANY_STREAMS", { detail: "--max-client-buffered-bytes" });
+const NO_ROOM: Readonly<Record<LastingLimit, RpcError>> = {
+  server: tryLater("TOO_MANY_STREAMS", { detail: "--max-buffered-bytes" }),
+  share: tryLater("TOO_MANY_STREAMS", { detail: "this client's share of --max-buffered-bytes" }),
+  client: tryLater("TOO_MANY_STREAMS", { detail: "--max-client-buffered-bytes" }),
+};
 
 export interface StreamOptions {
   /** The RPC path of the method that the stream will call. */
@@ -171,7 +181,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     if (this.#held.tryHold(size)) return;
     if (WATCH_PATHS.has(this.#path)) {
       this.#budget.noteRefusal?.();
-      throw this.#budget.lastingLimit?.(size) === "client" ? NO_ROOM_OF_CLIENT : NO_ROOM;
+      throw NO_ROOM[this.#budget.lastingLimit?.(size) ?? "server"];
     }
     const asCall = new Reservation(this.#budget);
     this.keep(asCall);

@@ -5,7 +5,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ByteStream, Detach, Network } from "../../io/net.ts";
 import { systemClock } from "../../io/system/mod.ts";
-import { ArrivalQueue, Budget, type BudgetShare } from "../../transport/admission/mod.ts";
+import { ArrivalQueue, Budget, type BudgetShare, type ConnectionLimitKind } from "../../transport/admission/mod.ts";
 import type { Http1Server } from "../../transport/http1/mod.ts";
 import { Code, logFaultsTo, RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { GrpcRouter } from "../../transport/rpc/grpc/mod.ts";
@@ -129,6 +129,7 @@ export class ClientServer {
         return isTaken;
       },
       disconnect: options.onAdoptedClosed ?? ((remoteAddress: string) => budget.disconnect(remoteAddress)),
+      refusedLimit: () => budget.refusedConnectionLimit,
       // Refused connections use file descriptors while they are sent their error. So their number stays well below the
       // number of descriptors that the member reserves for itself.
       refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
@@ -236,17 +237,23 @@ export class ClientServer {
   }
 }
 
+const CONNECTION_LIMITS: Readonly<Record<ConnectionLimitKind, string>> = {
+  total: "--max-connections, ulimit -n",
+  address: "this address's share of --max-connections",
+  guests: "the guests' part of --max-connections",
+};
+
 /**
  * Sends an error to connections beyond the limit. They are outside the clients' budget; the listener limits their
  * number.
  */
 function connectionRefuser(access: AccessControl | undefined, clock: Clock): NonNullable<Acceptor["refuse"]> {
-  let server: Http1Server | undefined;
-  return (stream, head) => {
-    if (server === undefined) {
-      const app = createRefusalApp(tryLater("TOO_MANY_CONNECTIONS"), access);
-      server = createHttp1Server(() => app, new Budget(), clock);
+  const servers = new Map<ConnectionLimitKind, Http1Server>();
+  return (stream, head, limit) => {
+    if (!servers.has(limit)) {
+      const app = createRefusalApp(tryLater("TOO_MANY_CONNECTIONS", { detail: CONNECTION_LIMITS[limit] }), access);
+      servers.set(limit, createHttp1Server(() => app, new Budget(), clock));
     }
-    server.serve(stream, head);
+    servers.get(limit)!.serve(stream, head);
   };
 }

@@ -1,7 +1,12 @@
 /** Listening sockets of the client port, and the sniffing that tells HTTP/2 from HTTP/1.1. */
 
 import { rmSync } from "node:fs";
-import { type ArrivalQueue, HandshakeQueue, HandshakeSource } from "../../transport/admission/mod.ts";
+import {
+  type ArrivalQueue,
+  type ConnectionLimitKind,
+  HandshakeQueue,
+  HandshakeSource,
+} from "../../transport/admission/mod.ts";
 import { assert } from "../../base/assert.ts";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { HTTP_HEADER_TIMEOUT_MS } from "../../base/limits.ts";
@@ -45,8 +50,8 @@ export interface Acceptor {
   /** Whether to keep a gRPC client that begins with `head` from connecting (see `Sniffer.onData`). Default: never. */
   readonly turnsAway?: (head: Uint8Array) => boolean;
   serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void;
-  /** Tells an HTTP/1.1 client that the connection limit is reached. Default: the connection is just closed. */
-  refuse?(stream: ByteStream, head: Uint8Array): void;
+  /** Tells an HTTP/1.1 client which connection limit is reached. Default: the connection is just closed. */
+  refuse?(stream: ByteStream, head: Uint8Array, limit: ConnectionLimitKind): void;
 }
 
 const CLOSES_ALL: Acceptor = { serve: (_, stream) => stream.destroy() };
@@ -91,6 +96,8 @@ export interface ConnectionCounter {
    */
   tryConnect(remoteAddress: string): boolean;
   disconnect(remoteAddress: string): void;
+  /** Returns the limit at which a connection was last refused. Default: "total". */
+  refusedLimit?(): ConnectionLimitKind;
   /** Connections beyond the limit that a listener may keep for a moment, to tell their clients why. Default: 0. */
   readonly refusedMax?: number;
   /** Called when an admitted connection is ready for use, which with TLS is after its handshake. */
@@ -146,8 +153,8 @@ export class Listener implements StreamAcceptor {
   readonly #passOn: ListenerOptions["passOn"];
   readonly #handshakes = new HandshakeSource("others");
   readonly #sniffers = new Set<Sniffer>();
-  /** The remote addresses of the connections beyond the limit. */
-  readonly #refused = new Set<string>();
+  /** The remote addresses of the refused connections, each with the limit that it exceeds. */
+  readonly #refused = new Map<string, ConnectionLimitKind>();
   #server: StreamServer | undefined;
   #tls: TlsServer | undefined;
   #acceptor = CLOSES_ALL;
@@ -217,7 +224,7 @@ export class Listener implements StreamAcceptor {
     // Kept connections are tracked by remote address. A Unix socket keeps none, since its clients cannot be told apart.
     const isTold = this.traffic !== "grpc" && this.url.path === "" && !this.#refused.has(remoteAddress) &&
       this.#refused.size < (this.#limit.refusedMax ?? 0);
-    if (isTold) this.#refused.add(remoteAddress);
+    if (isTold) this.#refused.set(remoteAddress, this.#limit.refusedLimit?.() ?? "total");
     return isTold;
   }
 
@@ -247,15 +254,18 @@ export class Listener implements StreamAcceptor {
   }
 
   onStream(stream: ByteStream): void {
+    const exceeded = this.#refused.get(stream.remoteAddress);
     if (this.#isClosed) {
       // The TLS handshake finished after the listener was closed, and its owner expects no more connections.
       stream.destroy();
-    } else if (this.#refused.has(stream.remoteAddress)) {
+    } else if (exceeded !== undefined) {
       setTimeout(() => stream.destroy(), REFUSED_WAIT_MS).unref();
       // HTTP/2 is closed without a response: a gRPC client tries another member only if it has not seen our SETTINGS.
       this.#sniff(stream, () => ({
         serve: (version, _, head) =>
-          version === "http1" && this.#acceptor.refuse ? this.#acceptor.refuse(stream, head) : stream.destroy(),
+          version === "http1" && this.#acceptor.refuse
+            ? this.#acceptor.refuse(stream, head, exceeded)
+            : stream.destroy(),
       }));
     } else {
       this.#tls?.opened?.(stream);

@@ -101,6 +101,8 @@ export interface Wait {
   readonly limit: Exclude<ClientLimit, "bytes">;
   /** The setting that the operator has to raise. */
   readonly flag: LimitFlag;
+  /** Set if the server is within that limit, and keeps the rest for other clients. */
+  readonly isShare?: boolean;
   readonly waitMs: number;
 }
 
@@ -522,7 +524,8 @@ export class BudgetShare implements MemoryBudget {
       counted.#isUsed = true;
     }
     if (callCount > clientCallsMax) return this.#wait("calls", "--max-client-calls");
-    return hasRoom(budget.calls, 0, callCount, 0) ? undefined : this.#wait("calls", "--max-calls");
+    if (hasRoom(budget.calls, 0, callCount, 0)) return undefined;
+    return { ...this.#wait("calls", "--max-calls"), isShare: budget.calls.used <= budget.calls.limit };
   }
 
   /** Like `#admitCall`, but also applies the rate limit, and counts an admitted request against it. */
@@ -539,7 +542,8 @@ export class BudgetShare implements MemoryBudget {
     if (own <= fairMax) return void this.countRequests(client, 1, nowMs);
     const waitMs = fairMax > 0 ? Math.ceil(msUntil(own, fairMax)) : CLIENT_WAIT_MS;
     const flag = fairMax === clientRequestsMax ? "--max-client-requests-per-second" : "--max-requests-per-second";
-    return this.#wait("requests", flag, Math.max(CLIENT_WAIT_MS_MIN, waitMs));
+    const isShare = fairMax !== clientRequestsMax && budget.requests.level(nowMs) < requestsMax;
+    return { ...this.#wait("requests", flag, Math.max(CLIENT_WAIT_MS_MIN, waitMs)), isShare };
   }
 
   /** Counts the extra work of a call as `count` additional requests against the rate limits. */

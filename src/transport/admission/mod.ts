@@ -53,7 +53,13 @@
 export { ArrivalQueue } from "./arrival_queue.ts";
 export { Budget, BudgetShare, CLIENT_WAIT_MS, type MemoryBudget, type Wait } from "./budget.ts";
 export { type Stall, STALL_MS, STALL_PROGRESS_MIN, stallLimitMs, UNREAD_MS, updateStall } from "./stall.ts";
-export { BUFFERED_BYTES_MIN, type ClientLimits, type LastingLimit, RPC_BUFFERED_BYTES_MAX } from "./pools.ts";
+export {
+  BUFFERED_BYTES_MIN,
+  type ClientLimits,
+  type ConnectionLimitKind,
+  type LastingLimit,
+  RPC_BUFFERED_BYTES_MAX,
+} from "./pools.ts";
 export { type ClientAccount, clientAddress } from "./client_account.ts";
 export type { GuestLimit } from "./guests.ts";
 export { HandshakeQueue, HandshakeSource } from "./handshake_queue.ts";

@@ -96,6 +96,9 @@ export type ClientLimit = "connections" | "calls" | "requests" | "bytes";
  */
 export type LastingLimit = "server" | "share" | "client";
 
+/** The limit that refuses a connection: the server's total, one address's share of it, or the guests' part. */
+export type ConnectionLimitKind = "total" | "address" | "guests";
+
 const PEAK_COUNTER = COUNTERS.indexOf("peak");
 
 /** A usage counter for a limited resource, such as memory. `hasRoom` decides how much of it one client may take. */
@@ -121,8 +124,8 @@ const NO_LIMITS: Required<ClientLimits> = {
 };
 
 export class Pools {
-  /** The limit at which `tryConnect` has last refused a connection. */
-  refusedConnectionLimit: "total" | "address" | "guests" = "total";
+  /** The limit at which `tryConnect` or `handshakesOf` has last refused a connection. */
+  refusedConnectionLimit: ConnectionLimitKind = "total";
   readonly limit: number;
   readonly limits: Required<ClientLimits>;
   readonly allowancePool: Pool;
@@ -309,8 +312,7 @@ export class Pools {
     // This check precedes the creation of an account, because a burst may be refused thousands of times a second.
     if (this.limits.hasGuests && !this.newcomers.hasUserAt(clientAddress(remoteAddress))) {
       if (!this.guests.hasRoomForNewcomer("unknown", 1)) {
-        this.refusedConnectionLimit = "guests";
-        this.noteRefusal("connections");
+        this.#refuseConnection("guests");
         return false;
       }
       this.newcomers.add(remoteAddress);
@@ -321,10 +323,14 @@ export class Pools {
     address.connections.add(1);
     connections.add(1);
     if (isAdmitted) return true;
-    this.refusedConnectionLimit = connections.used > connections.limit ? "total" : "address";
-    this.noteRefusal("connections");
+    this.#refuseConnection(connections.used > connections.limit ? "total" : "address");
     this.disconnect(remoteAddress);
     return false;
+  }
+
+  #refuseConnection(limit: ConnectionLimitKind): void {
+    this.refusedConnectionLimit = limit;
+    this.noteRefusal("connections");
   }
 
   disconnect(remoteAddress: string): void {
@@ -357,7 +363,7 @@ export class Pools {
     if (!this.newcomers.has(remoteAddress) || !mayBeBrowser?.()) {
       return address.handshakes ??= new HandshakeSource("clients", address.time);
     }
-    if (!this.guests.hasRoomForNewcomer("browser", 0)) return void this.noteRefusal("connections");
+    if (!this.guests.hasRoomForNewcomer("browser", 0)) return void this.#refuseConnection("guests");
     return address.browserHandshakes ??= new HandshakeSource("guests", this.newcomers.time);
   }
 

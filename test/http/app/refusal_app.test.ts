@@ -64,3 +64,15 @@ test.each([lacksConnections.url, lacksMemory.url])(
     expect(JSON.parse(line).error.message).toContain("--max-");
   },
 );
+
+test.each([
+  ["127.0.0.1", { connectionsMax: 9 }, 6, "(this address's share of --max-connections)"],
+  ["192.0.2.1", { connectionsMax: 1 }, 1, "(--max-connections, ulimit -n)"],
+  ["192.0.2.1", { connectionsMax: 2, hasGuests: true }, 2, "(the guests' part of --max-connections)"],
+])("if %s has filled the limit %j, the refusal names its kind", async (address, limits, count, text) => {
+  const budget = new Budget(undefined, limits);
+  for (let port = 1; port <= count; port++) budget.tryConnect(`${address}:${port}`);
+  const doors = await startDoors([], { budget });
+  const { body } = await ask(doors.url, "/kv/a").finally(() => doors.stop());
+  expect(body).toContain(text);
+});

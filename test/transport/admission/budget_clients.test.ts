@@ -94,7 +94,7 @@ describe("open calls", () => {
     // The refused call ends, and so does another.
     end();
     end();
-    expect(begin(greedy)).toEqual({ limit: "calls", flag: "--max-calls", waitMs: 1000 });
+    expect(begin(greedy)).toEqual({ limit: "calls", flag: "--max-calls", isShare: true, waitMs: 1000 });
     end();
     end();
     expect(begin(greedy)).toBeUndefined();
