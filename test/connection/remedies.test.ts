@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import { allErrors } from "../../src/api/mod.ts";
 import { detailsOf } from "../../src/base/errors/details.ts";
+import { type ReasonEntry, REASONS } from "../../src/base/errors/reasons.ts";
+import { findFlag } from "../../src/config/flags/mod.ts";
 import { ownError } from "../../src/transport/rpc/call/mod.ts";
 import { EtcdError } from "../../src/client/mod.ts";
 import { errorText } from "../../src/connection/error_text.ts";
@@ -22,4 +24,16 @@ test("the command line finds a remedy by the reason, and for a canceled watcher 
 
 test("a client that has a secret and an http:// endpoint is told to use https://", () => {
   expect(tlsAdvice("ECONNRESET", false, { file: "secret", isRoot: true })).toEndWith("needs https:// in --endpoints");
+});
+
+test("a remedy that has a client change a member's flag or disk says that the operator can", () => {
+  const remedies = [
+    ...Object.values<ReasonEntry>(REASONS).flatMap(({ remedy }) => remedy ?? []),
+    ...Object.values(ETCD_EXPLANATIONS).map(([, remedy]) => remedy),
+  ];
+  const changesMember = (remedy: string): boolean =>
+    /\b(?:enlarge|restart|the flag)\b/i.test(remedy) ||
+    /\b(?:raise|set|use|check)\b/i.test(remedy) &&
+      [...remedy.matchAll(/--([a-z-]+)/g)].some(([, name]) => findFlag(name));
+  expect(remedies.filter((remedy) => changesMember(remedy) && !remedy.includes("operator"))).toEqual([]);
 });

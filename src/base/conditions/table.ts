@@ -121,7 +121,11 @@ export const MEMBER_ROWS = {
     "has {settings}, but authentication is disabled, so every client without root's certificate is only a guest[; this member accepts no such certificate, and refuses {refused}]",
     "run `user add root`, `user grant-role root root` and `auth enable` {access}; if the cluster is meant to be open, remove those settings",
   ],
-  LEARNER: ["fine", "is a learner", "once it has caught up, promote it: `member promote {memberId}`"],
+  LEARNER: [
+    "fine",
+    "is a learner",
+    "once it has caught up, promote it: `member promote {memberId}`. With --cluster-peers, or --join as a voter, that is automatic",
+  ],
   QUARANTINED: [
     "problem",
     "its data is in quarantine[: {detail}]",
@@ -615,6 +619,15 @@ export const OBSERVED_ROWS = {
 
 export const LOST_VALUE_ADVICE =
   'Check the disk. In a cluster, remove this member and add it again with an empty data directory. Otherwise restore a backup, or keep all other keys with "keelson snapshot restore DATA_DIR/member/snap/db --skip-hash-check --drop-damaged --data-dir NEW_DIR --initial-cluster-token NEW_TOKEN"';
+/** The remedies that replace those of the rows where an autopilot manages the membership. */
+export const AUTOPILOT_REMEDIES = {
+  MEMBER_DOWN:
+    "check its log and its volume, and start it with the same flags and secret; if its disk is lost, it rejoins by itself",
+  EVEN_VOTERS: "give every member an odd cluster size; if it is odd already, wait until the autopilot has reached it",
+  LEARNER_READY: "wait: the autopilot promotes it, or reports what it waits for",
+} as const;
+/** The remedy for the expiry of the certificate that a command itself presents. */
+export const OWN_CERTIFICATE_REMEDY = "get a new certificate from the cluster's CA, and pass it with --cert and --key";
 const PROBE = "p99 fsync latency is {p99Ms} ({sampleCount} samples)";
 const MEMORY_NEED =
   "needs up to {neededBytes} of memory for {dataBytes} of data[, and {neededAtQuotaBytes} at its quota of {quotaBytes}]; its limit is {limitBytes}";
@@ -721,10 +734,14 @@ export const DOCTOR_ROWS = {
   OPEN_FILES_LOW: [
     "warning",
     DESCRIPTORS,
-    "`ulimit -n 65536`, or LimitNOFILE=65536 for systemd: each connection needs one",
+    "each connection needs one. Raise the hard limit, which takes root: LimitNOFILE=65536 for systemd, or nofile in the ulimits of a container or in /etc/security/limits.conf",
   ],
   PORT_FREE: ["fine", "is free"],
-  PORT_IN_USE: ["problem", "is in use by another process ({error})", "`ss -ltnp | grep :{port}` shows the process"],
+  PORT_IN_USE: [
+    "problem",
+    "is in use by another process ({error})",
+    "`ss -ltnp | grep :{port}` shows the process, and needs sudo if it is another user's",
+  ],
 } as const satisfies Rows;
 
 export const ROWS = { ...STATUS_ROWS, ...MEMBER_ROWS, ...AUTOPILOT_ROWS, ...OBSERVED_ROWS, ...DOCTOR_ROWS };

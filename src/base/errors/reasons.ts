@@ -14,7 +14,10 @@ export interface ReasonEntry {
   /** The error message. A `#` in it is replaced by details of the particular error. */
   readonly text: string;
   readonly cause: string;
-  /** The command line prints it below the error. Absent where the text says what to do. */
+  /**
+   * The command line prints it below the error. Absent where the text says what to do. Any client may read it, so it
+   * names who can take a step that needs root's role or a member's flags.
+   */
   readonly remedy?: string;
 }
 
@@ -25,7 +28,8 @@ export const REASONS = {
     applied: "no",
     text: "keelson: this member's disk is nearly full; delete keys and compact, or enlarge its volume",
     cause: "The member's database has used all of its disk but the reserve.",
-    remedy: "Enlarge the volume, or delete keys and run `compaction`; puts are then accepted again.",
+    remedy:
+      "Puts are accepted again once the operator has enlarged the volume, or keys are deleted and root has run `compaction`.",
   },
   MEMORY_FULL: {
     status: "RESOURCE_EXHAUSTED",
@@ -33,7 +37,8 @@ export const REASONS = {
     text:
       "keelson: keys and history have filled this member's memory; compact the history, delete keys, or raise its memory limit",
     cause: "Keys and revisions cannot leave memory, and have reached their share of the member's memory limit.",
-    remedy: "Run `compaction`, delete keys, or raise the limit; puts are then accepted again.",
+    remedy:
+      "Puts are accepted again once the operator has raised the limit, or root has run `compaction`. Deleting keys first frees more.",
   },
   REVISIONS_EXHAUSTED: {
     status: "FAILED_PRECONDITION",
@@ -41,14 +46,15 @@ export const REASONS = {
     text:
       "keelson: the revision is too close to 2^53 for further writes; export the keys, and import them into a new cluster",
     cause: "A restore has raised the revision almost to 2^53. Reads still work.",
-    remedy: "Restore again with a smaller `--bump-revision`, or move the keys with `export` and `import`.",
+    remedy:
+      "The operator must restore again with a smaller `--bump-revision`, or move the keys with `export` and `import`.",
   },
   NO_QUORUM_SPACE: {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",
     text: "keelson: no quorum of members has space; `keelson status` names their full disks or memory",
     cause: "This member has space, but too many of the others have a full disk or full memory, or are down.",
-    remedy: "Run `status`, and follow its advice for those members; puts are then accepted again.",
+    remedy: "Puts are accepted again once the operator has followed the advice of `status` for those members.",
   },
   MEMBER_OUT_OF_SPACE: {
     status: "UNAVAILABLE",
@@ -57,7 +63,8 @@ export const REASONS = {
       "keelson: this member is falling behind for lack of space; it serves again once it has more disk space or memory",
     cause:
       "This member is exhausted: it has no disk space or memory for the leader's writes, so its data is out of date.",
-    remedy: "Use another member. Enlarge this one's volume or raise its memory limit; `status` says which.",
+    remedy:
+      "Use another member. The operator must enlarge this one's volume or raise its memory limit; `status` says which.",
   },
   MEMBER_DISK_STALLED: {
     status: "UNAVAILABLE",
@@ -65,7 +72,7 @@ export const REASONS = {
     text: "keelson: this member's disk is stalled; use another member",
     cause:
       "This member's disk has kept it from applying committed writes for three election timeouts. The gRPC health service also reports a WAL that only lags.",
-    remedy: "Connect again, as clients do automatically. Check the member's disk.",
+    remedy: "Connect again, as clients do automatically. The operator should check the member's disk.",
   },
   MEMBER_IN_QUARANTINE: {
     status: "UNAVAILABLE",
@@ -94,7 +101,7 @@ export const REASONS = {
     applied: "no",
     text: "keelson: refused, because the audit log cannot be written",
     cause: "With --audit-strict, requests are rejected while they cannot be recorded.",
-    remedy: "Check the disk of --audit-log.",
+    remedy: "Use another member, or have the operator check the disk of this one's --audit-log.",
   },
 
   // Limits of a client
@@ -103,7 +110,8 @@ export const REASONS = {
     applied: "no",
     text: "keelson: too many connections (#); retry later, or use another member",
     cause: "The member has as many connections as it may have, or leaves the last ones to other addresses or to users.",
-    remedy: "Raise --max-connections and the limit on file descriptors, or spread the clients over more members.",
+    remedy:
+      "Close unused connections, or use another member. The operator can raise the member's --max-connections and its limit on file descriptors.",
   },
   CONNECTION_LIMIT_EXCEEDED: {
     status: "RESOURCE_EXHAUSTED",
@@ -132,7 +140,7 @@ export const REASONS = {
     text: "keelson: the limit for guests is reached (#); retry later, or log in",
     cause: "The request has no credential, and the rest of a limit is kept for authenticated clients.",
     remedy:
-      "Raise the flag that the text names, or spread the guests over more members. Connections also need file descriptors.",
+      "Log in, or use another member. The operator can raise the member's flag that the text names; connections also need file descriptors.",
   },
   BUFFER_LIMIT_EXCEEDED: {
     status: "RESOURCE_EXHAUSTED",
@@ -141,7 +149,7 @@ export const REASONS = {
       "keelson: this client holds too much memory (its share of --max-buffered-bytes, or --max-client-buffered-bytes); read responses or end calls, then retry",
     cause: "Too many bytes are buffered for the client.",
     remedy:
-      "Read responses sooner, and request less data at once. Behind an HTTP proxy, set --max-buffered-bytes to 2.5 times the largest burst of requests, or let the proxy pass TCP through.",
+      "Read responses sooner, and request less data at once. Behind an HTTP proxy, the operator should set --max-buffered-bytes to 2.5 times the largest burst of requests, or let the proxy pass TCP through.",
   },
   RESPONSE_TOO_LARGE: {
     status: "RESOURCE_EXHAUSTED",
@@ -171,7 +179,7 @@ export const REASONS = {
     text:
       "keelson: too many requests at once (a share of --max-buffered-bytes, or --max-client-buffered-bytes); retry when some of them have ended",
     cause: "Thousands of HTTP requests are in progress, of this client or of all.",
-    remedy: "Wait for responses before sending more requests, or raise --max-buffered-bytes.",
+    remedy: "Wait for responses before sending more requests, or have the operator raise the member's limits.",
   },
   TOO_MANY_LOCK_CALLS: {
     status: "RESOURCE_EXHAUSTED",
@@ -185,21 +193,22 @@ export const REASONS = {
     applied: "no",
     text: "keelson: no memory is left for another watch (#); retry later, or use another member",
     cause: "Watches fill the memory for clients, or this client's share of it.",
-    remedy: "Raise the flag that the text names, or spread the clients over more members.",
+    remedy: "End unused watches, or use another member. The operator can raise the member's flag that the text names.",
   },
   TOO_MANY_WATCHERS: {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",
     text: "keelson: too many watchers #",
     cause: "The watchers of one client fill its share of the memory for clients.",
-    remedy: "Watch a prefix instead of each key, use more members, or raise the flag that the text names.",
+    remedy:
+      "Watch a prefix instead of each key, use more members, or have the operator raise the member's flag that the text names.",
   },
   WATCH_NOT_RESUMED: {
     status: "UNAVAILABLE",
     applied: "no",
     text: "keelson: no memory is left to resume a watch (--max-buffered-bytes); retry later, or use another member",
     cause: "A new stream has more watchers with a start revision than the member has memory for.",
-    remedy: "Raise --max-buffered-bytes, or spread the clients over more members.",
+    remedy: "Use another member, or have the operator raise this one's --max-buffered-bytes.",
   },
   WATCH_STREAM_BUSY: {
     status: "RESOURCE_EXHAUSTED",
@@ -232,14 +241,14 @@ export const REASONS = {
     applied: "no",
     text: "keelson: the snapshot was ended, because its file took disk space that puts need; # are missing",
     cause: "The download was so slow that the database was rewritten meanwhile, and the disk cannot hold both files.",
-    remedy: "Download it over a faster link, or enlarge the member's volume.",
+    remedy: "Download it over a faster link, or have the operator enlarge the member's volume.",
   },
   SNAPSHOT_STALLED: {
     status: "UNAVAILABLE",
     applied: "no",
     text: "keelson: the client has not read from the snapshot for #; request it again",
     cause: "The client has stopped reading the snapshot.",
-    remedy: "Look for a full disk on that side.",
+    remedy: "Look for a full disk on the machine that saves the snapshot.",
   },
   REQUEST_REPEATED: {
     status: "UNAVAILABLE",
@@ -269,7 +278,8 @@ export const REASONS = {
     text: "keelson: namespace share exceeded: the cluster is running out of space, and #",
     cause:
       "The other tenants need the rest of the cluster's quota, so those furthest beyond their share of it are refused.",
-    remedy: "Delete keys and revoke leases, and have root compact the history or raise --quota-backend-bytes.",
+    remedy:
+      "Delete keys and revoke leases, and have root compact the history. The operator can raise the members' --quota-backend-bytes.",
   },
   NAMESPACE_RATE_LIMIT_EXCEEDED: {
     status: "RESOURCE_EXHAUSTED",
@@ -323,7 +333,7 @@ export const REASONS = {
     applied: "no",
     text: "keelson: too many failed logins; try again in # s",
     cause: "There were many failed logins from this address or for this user.",
-    remedy: "Wait. The audit log records the attempts.",
+    remedy: "Wait. The operator finds the attempts in the audit log, if there is one.",
   },
   LOGIN_NEEDS_LEADER: {
     status: "UNAVAILABLE",
@@ -357,7 +367,7 @@ export const REASONS = {
     text: "keelson: cannot check the token, because the OIDC provider's signing keys cannot be loaded",
     cause:
       "The token fits no known key, and the provider does not respond in time, or too many such tokens wait. The token may be valid.",
-    remedy: "Retry later. The server log says why the keys cannot be loaded.",
+    remedy: "Retry later. The server log tells the operator why the keys cannot be loaded.",
   },
   WATCH_CREDENTIALS_EXPIRED: {
     status: "UNAVAILABLE",
@@ -429,7 +439,8 @@ export const REASONS = {
     text:
       'keelson: # is not a name of this server; use its IP address or "localhost", or add the name to --host-whitelist',
     cause: "A browser without TLS used a host name that may have been rebound to this member's address.",
-    remedy: "Use `--host-whitelist own,NAME`. Without `own`, the member's addresses are refused.",
+    remedy:
+      "The operator can start the member with `--host-whitelist own,NAME`. Without `own`, the member's addresses are refused.",
   },
 
   // The console
@@ -438,7 +449,8 @@ export const REASONS = {
     applied: "no",
     text: "keelson: the console is read-only here; --console=on lets it write",
     cause: "--console is read-only, or authentication is disabled.",
-    remedy: "Write with the command line, or enable authentication.",
+    remedy:
+      "Write with the command line. The operator can start the member with --console=on; with --console=auto, enabling authentication suffices.",
   },
   CONSOLE_FOREIGN_ORIGIN: {
     status: "PERMISSION_DENIED",

@@ -6,6 +6,7 @@ import { pause } from "../../io/system/clock/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { certificateCondition, type Condition, condition, conditionOf } from "../../base/conditions/condition.ts";
+import { OWN_CERTIFICATE_REMEDY } from "../../base/conditions/table.ts";
 import { about, type Finding, findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
 import { type ClientSettings, openSession, type Page, problemsOf, readPage } from "../../connection/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -131,5 +132,7 @@ async function unreachedFindings(error: EtcdError, settings: ClientSettings): Pr
 function ownCertificate({ tls }: ClientSettings): Condition | undefined {
   if (tls?.cert === undefined || tls.secret?.isRoot) return undefined;
   const endMs = attempt(() => Date.parse(new X509Certificate(tls.cert!).validTo));
-  return endMs === undefined ? conditionOf("CERTIFICATE_INVALID") : certificateCondition(endMs - Date.now());
+  if (endMs === undefined) return conditionOf("CERTIFICATE_INVALID");
+  const expiry = certificateCondition(endMs - Date.now());
+  return { ...expiry, remedy: expiry.remedy && OWN_CERTIFICATE_REMEDY };
 }

@@ -19,7 +19,8 @@ const ADVICE: Readonly<Record<RollbackErrorKind, string>> = {
   unknown_time: BY_REVISION,
   memory: "Select a smaller prefix.",
   permission: "Use root, or grant a role: keelson role grant-permission ROLE --prefix readwrite PREFIX",
-  quota: "Raise that limit, or free space. `keelson status` shows the cluster's, `keelson namespace usage` a tenant's.",
+  quota:
+    "Free space, or have the operator raise that limit. `keelson status` shows the cluster's, `keelson namespace usage` a tenant's.",
   too_large: "Raise --max-request-bytes on the members and on this command.",
 };
 

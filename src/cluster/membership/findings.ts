@@ -3,6 +3,7 @@ import {
   certificateCondition,
   type Condition,
   condition,
+  type ConditionCode,
   conditionOf,
   find,
   headOf,
@@ -13,7 +14,7 @@ import {
   withRevision,
 } from "../../base/conditions/condition.ts";
 import { OUT_OF_SERVICE } from "../../base/conditions/impairments.ts";
-import { STATUS_ROWS } from "../../base/conditions/table.ts";
+import { AUTOPILOT_REMEDIES, STATUS_ROWS } from "../../base/conditions/table.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { FSYNC_WARNING_MS, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { type ClusterHealth, isAlarm, judged, type MemberHealth, nameOf, type Stray, summaryOf } from "./health.ts";
@@ -47,6 +48,15 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
     .map((one) => revision > 0 ? withRevision(one, revision) : one);
 }
 
+function hasAutopilot(members: readonly MemberHealth[]): boolean {
+  return members.some(({ measured }) => measured?.hasAutopilot);
+}
+
+function withAutopilotRemedy(one: Condition, isManaged: boolean): Condition {
+  const remedies: Partial<Record<ConditionCode, string>> = AUTOPILOT_REMEDIES;
+  return isManaged ? { ...one, remedy: remedies[one.code] ?? one.remedy } : one;
+}
+
 function allFindingsOf(cluster: ClusterHealth): Finding[] {
   const { members, strays = [], tenantConditions = [] } = cluster;
   const { text: summary, isServing, hasConflict } = summaryOf(cluster);
@@ -72,7 +82,11 @@ function allFindingsOf(cluster: ClusterHealth): Finding[] {
     ...about("versions", [ofVersions(members)]),
     ...about("migration", [ofMigration(members)]),
     ...about("cluster", [
-      voterCount % 2 === 0 && voterCount > 0 && condition("EVEN_VOTERS", { voterCount, oddCount: voterCount - 1 }),
+      voterCount % 2 === 0 && voterCount > 0 &&
+      withAutopilotRemedy(
+        condition("EVEN_VOTERS", { voterCount, oddCount: voterCount - 1 }),
+        hasAutopilot(cluster.members),
+      ),
     ]),
   ];
 }
@@ -117,8 +131,8 @@ function ofSilent({ id, name, problem, conditions }: MemberHealth, cluster: Clus
     ? "keep its data directory: it may hold the newest writes"
     : own?.remedy ?? (!isServing
       ? "check its log and restart it"
-      : cluster.members.some(({ measured }) => measured?.hasAutopilot)
-      ? "check its log and its volume, and start it with the same flags and secret; if its disk is lost, it rejoins by itself"
+      : hasAutopilot(cluster.members)
+      ? AUTOPILOT_REMEDIES.MEMBER_DOWN
       : name === ""
       ? `start it with the settings that \`member add\` printed, or run \`member remove ${memberId}\``
       : down.remedy);
@@ -152,7 +166,8 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
     quotaSize > 0 && dataSize >= quotaSize * QUOTA_WARNING_RATIO &&
     condition("QUOTA_LOW", { percent: Math.floor(dataSize * 100 / quotaSize), quotaBytes: quotaSize }),
     member.isLearner && entryCount < ENTRIES_BEHIND_MAX &&
-    condition("LEARNER_READY", { memberId: member.id.toString(16) }),
+    // The autopilot promotes only the learners that run with it.
+    withAutopilotRemedy(condition("LEARNER_READY", { memberId: member.id.toString(16) }), hasAutopilot([member])),
     fsyncP99Ms !== undefined &&
     condition(fsyncP99Ms > FSYNC_WARNING_MS ? "FSYNC_SLOW" : "FSYNC_FAST", { p99Ms: fsyncP99Ms }),
     ...peerRoundTrips.map(({ id, p99Ms }) => {

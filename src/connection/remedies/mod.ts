@@ -52,7 +52,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "etcdserver: mvcc: database space exceeded": [
     "The data has reached --quota-backend-bytes, and an alarm refuses all writes except deletes.",
-    "The quota is used up. `space` shows what fills it, and `status` prints the commands that free it.",
+    "The quota is used up. `space` shows what fills it, and `status` prints the commands with which root frees it.",
   ],
   "RangeStream does not support custom sort orders": [
     "RangeStream sends keys in their own order.",
@@ -112,11 +112,11 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "etcdserver: too many requests": [
     "Too many requests are waiting for a commit, a checkpoint or a password check. Puts fail once no checkpoint has advanced for 5 s.",
-    "Try again in a moment, and send fewer writes at once. If it lasts, check the member's log and disk.",
+    "Try again in a moment, and send fewer writes at once. If it lasts, have the operator check the member's log and disk.",
   ],
   "etcdserver: corrupt cluster": [
     "The members' data differs, and the CORRUPT alarm blocks requests.",
-    "Members have different data: see `endpoint hashkv --cluster`, and replace the odd one out.",
+    "Members have different data. The operator must replace the odd one out in `endpoint hashkv --cluster`.",
   ],
   "context deadline exceeded": [
     "The client's timeout expired before the response arrived. A write may have been applied.",
@@ -159,7 +159,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "etcdserver: too many learner members in cluster": [
     "The cluster has as many learners as --max-learners allows.",
-    "Promote or remove one of them first.",
+    "Promote or remove one of them first. With --cluster-peers, wait until the autopilot has promoted it.",
   ],
   "etcdserver: rpc not supported for learner": [
     "A learner serves only serializable reads and status requests.",
@@ -216,9 +216,9 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "etcdserver: user name is empty": [
     "The request has no credentials, and authentication is enabled or required. Or a new user's name is empty.",
-    "Log in with --user=name. If `auth status` says that authentication is disabled, run `auth enable` at one " +
-    "member, with --secret-file or root's password. Without either, restart that member with ETCD_ROOT_PASSWORD, " +
-    "and add the user root with that password and --user=root.",
+    "Log in with --user=name. If `auth status` says that authentication is disabled, the operator must run `auth enable` " +
+    "at one member, with --secret-file or root's password. Without either, they restart that member with " +
+    "ETCD_ROOT_PASSWORD, and add the user root with that password and --user=root.",
   ],
   "etcdserver: user name not found": ["There is no such user.", "See `user list`."],
   "etcdserver: role name already exists": ["The role exists.", "`role grant-permission` adds to it."],
@@ -264,7 +264,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "auth: token signing attempted with verify-only key": [
     "The member has only the public key of its tokens (--auth-token).",
-    "Log in at a member that has the private one, or give this one priv-key.",
+    "Log in at a member that has the private one, or have the operator add priv-key to this one's --auth-token.",
   ],
 };
 

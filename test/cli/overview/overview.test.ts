@@ -315,6 +315,16 @@ test("status does not advise `member remove` where an autopilot replaces members
   expect(findingsOf(withOverview(seen, overview))[0].remedy).toContain("rejoins by itself");
 });
 
+test("status advises an odd size instead of a change by hand where an autopilot keeps the size", () => {
+  const seen = cluster(member("a", {}), member("b", {}));
+  const overview = OverviewResponse.decode(
+    OverviewResponse.encode({ members: [{ member_id: 97n, is_keelson: true, autopilot: {} }] }),
+  );
+  const remedies = [seen, withOverview(seen, overview)]
+    .map((one) => findingsOf(one).find(({ code }) => code === "EVEN_VOTERS")?.remedy);
+  expect(remedies).toEqual(["add or remove a member", expect.stringContaining("odd cluster size")]);
+});
+
 test("status shows the autopilot's actions and refusals, and nothing of it where there is none", () => {
   const seen = cluster(member("a", {}));
   const overviewOf = (init: Init<OverviewResponse>) => OverviewResponse.decode(OverviewResponse.encode(init));

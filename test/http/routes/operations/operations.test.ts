@@ -174,7 +174,7 @@ test("the full report says what to do about a failed check", async () => {
   expect(await get("/readyz/non_learner?verbose")).toEqual([
     503,
     "[-]non_learner failed: not supported for learner\n" +
-    "[>]is a learner; once it has caught up, promote it: `member promote a1` (LEARNER)\n\n",
+    "[>]is a learner; once it has caught up, promote it: `member promote a1`. With --cluster-peers, or --join as a voter, that is automatic (LEARNER)\n\n",
   ]);
   const [code, body] = await get("/readyz?format=json");
   expect([code, JSON.parse(body)]).toMatchObject([503, { memberId: "a1", conditions: [{ code: "LEARNER" }] }]);
