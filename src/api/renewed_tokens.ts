@@ -57,7 +57,7 @@ export class RenewedTokens {
    * call. It also counts after a login on the connection: that client's newer token may have gone to other endpoints.
    */
   follow(stream: Call): Renewal | undefined {
-    const token = stream.metadata.get("client-api-version") === undefined ? undefined : decode(stream);
+    const token = isOfGoClient(stream) ? decode(stream) : undefined;
     const { connection } = stream.budget;
     if (token === undefined || connection === undefined) return undefined;
     const { begunCount } = connection;
@@ -70,6 +70,10 @@ export class RenewedTokens {
       return newest !== undefined && wallMs < newest.untilMs ? newest.text : undefined;
     };
   }
+}
+
+export function isOfGoClient({ metadata }: Call): boolean {
+  return metadata.get("client-api-version") !== undefined;
 }
 
 function remember(newest: Newest, token: Token): void {

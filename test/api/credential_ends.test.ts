@@ -109,8 +109,8 @@ async function startWithJwts() {
   let keys = keysOf("old");
   const signedTokens = new JwtTokens(() => keys, TOKEN_LIFE_MS, clock);
   await start({ signedTokens });
-  const jwt = async () => {
-    const token = await signedTokens.sign("ann", server.member.facade.usage.authRevision);
+  const jwt = async (username = "ann") => {
+    const token = await signedTokens.sign(username, server.member.facade.usage.authRevision);
     await signedTokens.verify(token);
     return token;
   };
@@ -175,6 +175,78 @@ test("a new watcher is refused alone after a JWT's expiry, unless Go's client ca
   }
   go.send(create);
   await expect(go.next()).rejects.toThrow("credentials of this watch are out of date");
+});
+
+/** Watches NAME as Go's client does, just after a change. `rest` has what follows, up to the error. */
+async function watchAfterChange(token?: string) {
+  const pairs: [string, string][] = token === undefined ? [] : [["token", token]];
+  const shown = { metadata: metadataFromPairs([...pairs, ["client-api-version", "3.7"]]) };
+  await server.call(KV.method.put, { key: NAME }, shown);
+  const watch = server.stream(Watch.method.watch, undefined, shown);
+  const create = () => watch.send({ requestUnion: { case: "createRequest", value: { key: NAME } } });
+  create();
+  const { revision } = (await watch.next())!.header!;
+  const readRest = async () => {
+    const seen: string[] = [];
+    try {
+      for (let response; (response = await watch.receive()) !== undefined;) {
+        seen.push(`${response.events.length} events at start + ${response.header!.revision - revision}`);
+      }
+    } catch (error) {
+      seen.push(textOf(error as RpcError));
+    }
+    return seen;
+  };
+  return { create, rest: readRest() };
+}
+
+const AT_START = "0 events at start + 0";
+const OUTDATED = "14 WATCH_CREDENTIALS_EXPIRED";
+const tokenIn = (shown: Shown) => shown!.metadata!.get("token")!;
+
+test("a watch that a different password ends gets progress at its start, and nothing that was withheld", async () => {
+  await start({});
+  const root = await logIn(server, "root");
+  const { rest } = await watchAfterChange(tokenIn(await logIn(server, "ann")));
+  await server.call(Auth.method.userRevokeRole, { name: "ann", role: "ann" }, root);
+  await server.call(KV.method.put, { key: utf8("other") }, root);
+  await server.call(KV.method.put, { key: NAME }, root);
+  await server.call(Auth.method.userChangePassword, { name: "ann", password: "new" }, root);
+  await server.call(Auth.method.userGrantRole, { user: "ann", role: "ann" }, root);
+  expect(await clock.run(rest)).toEqual([AT_START, OUTDATED]);
+});
+
+test("a watch that ends because authentication is enabled gets progress at its start", async () => {
+  server = await TestMember.start({ clock });
+  const { rest } = await watchAfterChange();
+  await enableAccess(server, {});
+  expect(await clock.run(rest)).toEqual([AT_START, OUTDATED]);
+});
+
+test("a suspended watch whose key is withdrawn gets progress at its start", async () => {
+  const { jwt, trust } = await startWithJwts();
+  const { rest } = await watchAfterChange(await jwt());
+  await server.call(Auth.method.userRevokeRole, { name: "ann", role: "ann" }, withToken(await jwt("root")));
+  trust("next");
+  await clock.advance(6 * CREDENTIAL_REVIEW_MS);
+  expect(await clock.run(rest)).toEqual([AT_START, ENDED]);
+});
+
+test("a watch that ends for a renewed JWT gets progress at its start", async () => {
+  const { jwt } = await startWithJwts();
+  const { create, rest } = await watchAfterChange(await jwt());
+  await clock.advance(2 * TOKEN_LIFE_MS);
+  await server.call(KV.method.range, { key: NAME }, withToken(await jwt()));
+  create();
+  expect(await clock.run(rest)).toEqual([AT_START, OUTDATED]);
+});
+
+test("a logout sends no progress, since clients do not resume after it", async () => {
+  await start({});
+  const ann = await logIn(server, "ann");
+  const { rest } = await watchAfterChange(tokenIn(ann));
+  await server.call(KeelsonAuth.method.logout, {}, ann);
+  expect(await clock.run(rest)).toEqual([INVALID]);
 });
 
 test("a logout ends every call, and the waiter leaves the lock's queue", async () => {

@@ -5,6 +5,7 @@ import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import { MARKS_METADATA, marksText } from "../../base/history/marks.ts";
 import { type LastingLimit, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
 import {
+  Code,
   type MessageBody,
   ownError,
   pathOf,
@@ -27,18 +28,19 @@ import {
   type StateFacade,
   subjectOfKeys,
   type TenantWatchers,
+  tokenOf,
   type WatchCreateRequest,
   watcherCost,
   type WatchOwner,
   type WatchStream,
 } from "../../member/mod.ts";
 import { decodeWatchRequest, Parts, type WatchRequest } from "../../transport/wire/mod.ts";
-import { denialText, fromApply, fromRefusal } from "../errors.ts";
+import { AFTER_LOGOUT, denialText, fromApply, fromRefusal } from "../errors.ts";
 import { clientOf } from "../client_name.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
-import type { Renewal } from "../renewed_tokens.ts";
+import { isOfGoClient, type Renewal } from "../renewed_tokens.ts";
 import { ForeignWatchers } from "../foreign_watchers.ts";
 
 /** How long a stream whose token has ended may take to catch up, before it is ended regardless. */
@@ -140,8 +142,10 @@ class WatchSession implements WatchOwner {
     this.#renewal = host.renewedTokens.follow(call);
     this.#expectsProgress = call.path !== WATCH_PATH || call.metadata.get(PROXY_METADATA) !== undefined;
     const hasSignedToken = caller.proof === "oidc" || caller.proof === "jwt";
+    const tracksStarts = (hasSignedToken || isOfGoClient(call)) && !this.#expectsProgress;
     this.#stream = facade.watch({
       owner: this,
+      tracksStarts,
       tracksResumption: this.#renewal !== undefined || (hasSignedToken && !this.#expectsProgress),
       isGuest: caller.proof === "guest",
       responseSizeMax: call.path === OBSERVE_PATH
@@ -152,11 +156,17 @@ class WatchSession implements WatchOwner {
         call.refused?.(encodeCreate(key, rangeEnd), fromApply(denied));
         return denialText(denied);
       },
-      reauthenticate: () => call.abort(REAUTHENTICATE),
+      reauthenticate: () => this.#endForCredential(REAUTHENTICATE),
     });
     this.#tenantWatchers = facade.namespaces.watchersOf(this.#stream, caller);
     this.#foreignWatchers = new ForeignWatchers(host, call, this.#stream, () => this.drain());
     facade.openCredentials.add(call, caller, this.#credentialUse);
+    if (tracksStarts) {
+      facade.logins.addUse(call, {
+        token: tokenOf(call),
+        end: (certainty) => this.#endForCredential(AFTER_LOGOUT[certainty]),
+      });
+    }
     this.#meter = host.member.loadMeter;
     this.#meter.streams.add(this.#metered = { stream: this.#stream, client: () => clientOf(call, caller) });
     call.onDrain(() => {
@@ -292,6 +302,7 @@ class WatchSession implements WatchOwner {
     // The request gets no response, so the client repeats it on its next stream. It would take a refusal as final.
     if (this.#endingSinceMs !== undefined || openCredentials.hasTokenEnded(this.#call)) return this.#endWithToken();
     if (denied === "invalid_auth_token") this.#endForNewToken();
+    if (this.#call.isClosed) return;
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
     if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
     // A guest's watcher is not counted against the tenant's watcher limit, which guests could otherwise exhaust.
@@ -313,10 +324,19 @@ class WatchSession implements WatchOwner {
     const nowMs = this.#host.clock.monotonicMs();
     const isOverdue = nowMs - (this.#endingSinceMs ??= nowMs) >= ENDING_MS_MAX;
     if (!this.#prepareResumption() && this.#stream.watcherCount > 0 && !isOverdue) return;
-    this.#call.abort(tokenEnded(this.#stream.compactRevision));
+    this.#endForCredential(tokenEnded(this.#stream.compactRevision));
   }
 
-  /** Sends the progress that the client needs to resume its watchers. Returns false if it could not all be sent yet. */
+  /** Ends the stream at once. Every end for a credential's sake comes here, so that no watcher resumes too early. */
+  #endForCredential(error: RpcError): void {
+    // Clients resume their watchers only after UNAVAILABLE. A blocked call may be in the middle of a message.
+    if (error.code === Code.UNAVAILABLE && !this.#isBlocked) {
+      for (const progress of this.#stream.finalProgress()) this.#call.send(progress);
+    }
+    this.#call.abort(error);
+  }
+
+  /** Sends the progress that lets the client resume despite a compaction. Returns false if not all was sent yet. */
   #prepareResumption(): boolean {
     // A queued event may spare its watcher the progress notification.
     this.drain();
@@ -328,14 +348,14 @@ class WatchSession implements WatchOwner {
   }
 
   /**
-   * Ends a stream whose JWT has expired by throwing, so that its client opens it again with a current one.
+   * Ends a stream whose JWT has expired, so that its client opens it again with a current one.
    *
    * A stream stays open if a watcher is suspended or behind, since the client might not be able to resume that. One
    * without watchers stays open too, or a client with a fixed token would retry for ever.
    */
   #endForNewToken(): void {
     if (this.#renewal?.(this.#host.clock.wallMs()) === undefined) return;
-    if (this.#prepareResumption()) throw TOKEN_RENEWED;
+    if (this.#prepareResumption()) this.#endForCredential(TOKEN_RENEWED);
   }
 
   /**

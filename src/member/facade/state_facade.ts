@@ -80,6 +80,8 @@ export interface WatchOptions extends GuardedWatch {
   readonly isGuest?: boolean;
   /** Whether `prepareResumption` may be called on the stream. Default: false. */
   readonly tracksResumption?: boolean;
+  /** Whether the stream finds the watchers that need `finalProgress`. Default: false. */
+  readonly tracksStarts?: boolean;
   /** A watcher that asked for fragments gets no larger message. */
   readonly responseSizeMax: number;
   /** Milliseconds between automatic progress notifications. */

@@ -22,7 +22,7 @@ export interface Closable {
 
 /**
  * The open calls that have shown a simple token, by the index of its login. A logout thus finds its calls among
- * thousands.
+ * thousands. Uses are listed newest first, so that a handler can end its call before an interceptor does.
  */
 export class OpenCalls {
   readonly #byLogin = new Map<number, Map<Closable, TokenUse>>();
@@ -38,12 +38,12 @@ export class OpenCalls {
   }
 
   ofLogin(index: number): TokenUse[] {
-    return [...this.#byLogin.get(index) ?? []].flatMap(([call, use]) => call.isClosed ? [] : use);
+    return [...this.#byLogin.get(index) ?? []].flatMap(([call, use]) => call.isClosed ? [] : use).reverse();
   }
 
   all(): TokenUse[] {
     this.#prune();
-    return [...this.#byLogin.values()].flatMap((uses) => [...uses.values()]);
+    return [...this.#byLogin.values()].flatMap((uses) => [...uses.values()].reverse());
   }
 
   #prune(): void {

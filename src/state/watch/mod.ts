@@ -29,8 +29,8 @@
  * range; `api/services/watch` counts that against its client's share of the buffered bytes.
  *
  * Read: limits, watched_store, selection, event, row_runs, batch, response, watch_body, event_reader, open_messages,
- * large_body, large_response, lent_response, outbox, watcher_ids, watcher, interest_index, registry, publication,
- * sweep, catch_up, hub, stream.
+ * large_body, large_response, lent_response, early_resumers, outbox, watcher_ids, watcher, interest_index, registry,
+ * publication, sweep, catch_up, hub, stream.
  */
 export { WatchHub } from "./hub.ts";
 export type { WatchBody } from "./watch_body.ts";

@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import { Block } from "./batch.ts";
+import { EarlyResumers } from "./early_resumers.ts";
 import { LargeResponse, type Recipient } from "./large_response.ts";
 import { LENT_OVERHEAD, LentBlock, LentMessage } from "./lent_response.ts";
 import {
@@ -187,6 +188,10 @@ export class Outbox<R extends Recipient> {
    * field of the watchers, because few streams need it.
    */
   readonly resumeRevisions: WeakMap<R, number> | undefined;
+  /** It is created with its first watcher, so that other streams do not pay for it with each event. */
+  earlyResumers: EarlyResumers<R> | undefined = undefined;
+  /** The number of responses that have left the queue. The first response has the position 1. */
+  #takenCount = 0;
   readonly #output: Output;
   readonly #options: OutboxOptions;
   readonly #events: OutboxEvents<R>;
@@ -289,6 +294,23 @@ export class Outbox<R extends Recipient> {
     this.push(this.controlMessage(id, revision, fields), undefined);
   }
 
+  /** Adds a watcher to `earlyResumers`. Its confirmation at `revision` must be the last queued response. */
+  addEarlyResumer(watcher: R, revision: number): void {
+    const position = this.#takenCount + this.#items.size;
+    (this.earlyResumers ??= new EarlyResumers()).add(watcher, { revision, position });
+  }
+
+  /** See `WatchStream.finalProgress`. */
+  *finalProgress(watchers: Iterable<R>): Generator<Uint8Array, void> {
+    const item = this.#items.peek();
+    // Go's client would take any response for the last fragment, and deliver a part of a revision.
+    if (this.earlyResumers === undefined || item instanceof LargeResponse && item.hasBegun) return;
+    for (const watcher of watchers) {
+      const revision = this.earlyResumers.neededRevision(watcher, this.#takenCount);
+      if (revision !== undefined) yield this.controlMessage(watcher.id, revision, {});
+    }
+  }
+
   /**
    * Queues the notification that all watchers have every event up to `revision`. It is dropped if that becomes untrue.
    */
@@ -370,13 +392,19 @@ export class Outbox<R extends Recipient> {
       return this.#withhold(item, recipient);
     }
     assert(!(item instanceof Block), "only an unwanted block is left");
-    return item instanceof LargeResponse ? this.#giveLarge(item, recipient!) : this.#giveEncoded(item);
+    return item instanceof LargeResponse ? this.#giveLarge(item, recipient!) : this.#giveEncoded(item, recipient);
   }
 
-  #giveEncoded(message: Uint8Array): Uint8Array | undefined {
+  #giveEncoded(message: Uint8Array, recipient: R | undefined): Uint8Array | undefined {
     const isUntrue = this.#staleCount > 0 && this.#output.progressMessages.has(message);
     this.#take();
-    return isUntrue ? undefined : message;
+    if (isUntrue) return undefined;
+    const { earlyResumers } = this;
+    if (recipient !== undefined) earlyResumers?.delete(recipient);
+    else if (earlyResumers !== undefined && this.#output.progressMessages.has(message)) {
+      earlyResumers.progressPosition = this.#takenCount;
+    }
+    return message;
   }
 
   #giveBlock(block: Block, recipient: R, onReturned: (() => void) | undefined): Uint8Array | WatchBody {
@@ -385,6 +413,7 @@ export class Outbox<R extends Recipient> {
     this.#remove(events.length + ITEM_OVERHEAD, eventCount);
     this.#output.sentEventCount += eventCount;
     this.resumeRevisions?.set(recipient, firstRevision + 1);
+    this.earlyResumers?.delete(recipient);
     const header = this.#options.header(revision);
     if (endLoan !== undefined) return new LentBlock(header, recipient.id, block, endLoan);
     return this.#output.assemble(header, recipient.id, events);
@@ -421,6 +450,7 @@ export class Outbox<R extends Recipient> {
       this.#take();
       this.#output.sentEventCount += large.eventCount;
       this.resumeRevisions?.set(recipient, large.firstRevision + 1);
+      this.earlyResumers?.delete(recipient);
     }
     return message;
   }
@@ -431,6 +461,7 @@ export class Outbox<R extends Recipient> {
   }
 
   #remove(size: number, eventCount: number): void {
+    this.#takenCount++;
     this.#recipients.shift();
     this.#items.shift();
     if (this.#staleCount > 0) this.#staleCount--;

@@ -24,6 +24,8 @@ export interface WatchStreamOptions extends OutboxOptions {
   readonly progressIntervalMs: number;
   /** The time at which the stream starts, in monotonic milliseconds. */
   readonly now: number;
+  /** Whether the stream finds the watchers that need `finalProgress`. Default: false. */
+  readonly tracksStarts?: boolean;
 }
 
 /** The result of checking a watcher's access: its events are sent, they are withheld for now, or it is cancelled. */
@@ -48,11 +50,13 @@ type WatchedRange = Pick<WatchCreateRequest, "key" | "rangeEnd">;
 export class WatchStream {
   readonly #hub: WatchHub;
   readonly #client: Client;
+  readonly #tracksStarts: boolean;
   #nextId = 0;
   #isClosed = false;
 
   constructor(hub: WatchHub, options: WatchStreamOptions) {
     this.#hub = hub;
+    this.#tracksStarts = options.tracksStarts ?? false;
     this.#client = hub.addClient(options, options.progressIntervalMs, options.now);
   }
 
@@ -136,17 +140,12 @@ export class WatchStream {
       startRevision,
     );
     const watcher = this.#client.watchers.get(id)!;
-    this.#client.outbox.resumeRevisions?.set(watcher, startRevision || this.#resumeRevisionOf(key, rangeEnd));
+    const { outbox } = this.#client;
+    outbox.resumeRevisions?.set(watcher, startRevision || this.#hub.revision);
+    if (this.#tracksStarts && startRevision === 0 && this.#hub.mayHaveJustChanged(rangeSpan(key, rangeEnd))) {
+      outbox.addEarlyResumer(watcher, this.#hub.revision);
+    }
     return BigInt(id);
-  }
-
-  /**
-   * Until its first event, Go's client resumes a watcher without a start revision at the revision of its confirmation.
-   * If that revision has changed a watched key, the watcher would get a change from before its start. It is then treated
-   * like one whose revision is compacted.
-   */
-  #resumeRevisionOf(key: Uint8Array, rangeEnd: Uint8Array): number {
-    return this.#hub.mayHaveJustChanged(rangeSpan(key, rangeEnd)) ? -Infinity : this.#hub.revision;
   }
 
   has(watchId: bigint): boolean {
@@ -241,6 +240,7 @@ export class WatchStream {
     watcher.isAborted = true;
     this.#hub.dropWatcher(watcher);
     this.#hub.addWatcher(client, start, range, id, selection, wantsFragments, wantsProgress, missedFrom);
+    client.outbox.earlyResumers?.replace(watcher, client.watchers.get(id)!);
   }
 
   /**
@@ -266,7 +266,7 @@ export class WatchStream {
 
   /**
    * Prepares the end of a stream with `tracksResumption`, or returns false if its watchers are not all synced. It queues
-   * a progress notification for each watcher that its client would otherwise resume wrongly. The others
+   * a progress notification for each watcher that its client would otherwise resume at a compacted revision. The others
    * get none, because a program that has not asked for progress may expect an event in every response.
    */
   prepareResumption(): boolean {
@@ -274,12 +274,20 @@ export class WatchStream {
     const { watchers, outbox } = this.#client;
     if (revision === undefined) return false;
     for (const watcher of watchers.values()) {
-      const wouldResumeWrongly = (outbox.resumeRevisions!.get(watcher) ?? 0) < this.#hub.compactRevision;
-      if (wouldResumeWrongly && watcher.state === WatcherState.SYNCED) {
+      const wouldBeCompacted = (outbox.resumeRevisions!.get(watcher) ?? 0) < this.#hub.compactRevision;
+      if (wouldBeCompacted && watcher.state === WatcherState.SYNCED) {
         outbox.push(outbox.controlMessage(watcher.id, revision, {}), watcher);
       }
     }
     return true;
+  }
+
+  /**
+   * Yields the progress that keeps the client from resuming a watcher before its start: see `EarlyResumers`. The owner
+   * sends it instead of the queued responses, and then ends the stream.
+   */
+  finalProgress(): Iterable<Uint8Array> {
+    return this.#client.outbox.finalProgress(this.#client.watchers.values());
   }
 
   /**

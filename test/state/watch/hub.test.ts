@@ -881,15 +881,25 @@ test("large events that wait for a slow client keep their bytes while later ones
   }
 });
 
-test("a stream that ends gives progress only to a watcher that would resume at a change from before its start", () => {
+test("final progress goes only to a confirmed watcher that would resume at a change from before its start", () => {
   const world = new World();
-  const client = world.client({ tracksResumption: true });
+  const client = world.client({ tracksStarts: true });
+  const finalCount = () => [...client.stream.finalProgress()].length;
   world.put("quiet", "1");
   world.put("a", "old");
-  client.watch("a");
   client.watch("quiet");
+  expect(finalCount()).toBe(0);
+  client.watch("a");
+  expect(finalCount()).toBe(1);
+  world.put("a", "new");
   client.take();
-  expect(client.stream.prepareResumption()).toBe(true);
+  expect(finalCount()).toBe(0);
+  client.watch("a");
+  expect(finalCount()).toBe(1);
+  client.stream.requestProgress();
   client.drain();
-  expect(client.take()).toEqual([expect.stringMatching(/^0@3/)]);
+  expect(finalCount()).toBe(0);
+  client.room = 0;
+  client.watch("a");
+  expect(finalCount()).toBe(0);
 });

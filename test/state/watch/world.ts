@@ -39,6 +39,7 @@ type ClientOptions = {
   now?: number;
   isGuest?: boolean;
   tracksResumption?: boolean;
+  tracksStarts?: boolean;
 };
 
 export class World {
@@ -134,6 +135,7 @@ export class Client {
       owner: this,
       isGuest: options.isGuest,
       tracksResumption: options.tracksResumption,
+      tracksStarts: options.tracksStarts,
       header,
       responseSizeMax: options.responseSizeMax ?? 2 << 20,
       progressIntervalMs: options.progressIntervalMs ?? 600_000,
