@@ -1,7 +1,8 @@
 /**
  * Keelson's own errors. Each travels with its reason in a `google.rpc.ErrorInfo`, and docs/reference/errors.md is
- * generated from this table. Reasons, statuses and texts are frozen once released. etcd's errors are in `api/errors`,
- * and carry no details.
+ * generated from this table. Reasons and statuses are frozen once released. Programs decide by the reason, so a text
+ * may be reworded, except for what `texts.ts` reads: the starts of the texts that cancel a watcher, a namespace's
+ * "is limited to", and a closing advice to retry. etcd's errors are in `api/errors`, and carry no details.
  */
 
 import type { Applied } from "./details.ts";

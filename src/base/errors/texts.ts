@@ -1,7 +1,7 @@
 /**
  * The only place that reads the text of an RPC error; `test/tidy` keeps it so. It gives a reason to what arrives
- * without an `ErrorInfo`: the errors of etcd and gRPC, and the `cancel_reason` of a watch. All of these texts are
- * frozen, so a new error of Keelson needs no line here, unless it cancels a watcher.
+ * without an `ErrorInfo`: the errors of etcd and gRPC, and the `cancel_reason` of a watch. What it matches of
+ * these texts is frozen. A new error of Keelson needs no line here, unless it cancels a watcher.
  */
 
 import type { Applied, ErrorFacts } from "./details.ts";
