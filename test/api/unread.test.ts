@@ -99,7 +99,7 @@ test("watchers count in their client's share, and one for which there is no room
   for (; !answer!.canceled; count++) answer = await create(long);
   expect(count).toBeLessThan(20);
   expect(answer!.cancelReason).toBe(
-    "keelson: too many watchers of this client; cancel some of them first, or raise --max-buffered-bytes",
+    "keelson: too many watchers of this client; cancel some of them first, or have the operator raise --max-buffered-bytes",
   );
   stream.send({ requestUnion: { case: "cancelRequest", value: { watchId: first } } });
   expect(await stream.next()).toMatchObject({ canceled: true, watchId: first });

@@ -3,7 +3,7 @@ import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch as BrowserWatch, WatchResponseSchema as BrowserResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import { MARKS_METADATA, marksText } from "../../base/history/marks.ts";
-import { type LastingLimit, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
+import { type MemoryBudget, type MemoryLimit, Reservation, Use } from "../../transport/admission/mod.ts";
 import {
   Code,
   type MessageBody,
@@ -54,11 +54,14 @@ const OBSERVE_PATH = pathOf(BrowserWatch.method.observe);
  */
 const OBSERVED_FRAGMENT_SIZE = 256 * 1024;
 
-const tooMany = (detail: string): RpcError => ownError("TOO_MANY_WATCHERS", { detail });
-const NO_ROOM: Record<LastingLimit, RpcError> = {
+const tooMany = (flag: string): RpcError =>
+  ownError("TOO_MANY_WATCHERS", {
+    detail: `of this client; cancel some of them first, or have the operator raise ${flag}`,
+  });
+const NO_ROOM: Record<MemoryLimit, RpcError> = {
   server: tryLater("TOO_MANY_STREAMS", { detail: "--max-buffered-bytes" }),
-  share: tooMany("of this client; cancel some of them first, or raise --max-buffered-bytes"),
-  client: tooMany("of this client; cancel some of them first, or raise --max-client-buffered-bytes"),
+  share: tooMany("--max-buffered-bytes"),
+  client: tooMany("--max-client-buffered-bytes"),
 };
 
 /**

@@ -146,9 +146,8 @@ export const REASONS = {
   BUFFER_LIMIT_EXCEEDED: {
     status: "RESOURCE_EXHAUSTED",
     applied: "maybe",
-    text:
-      "keelson: this client holds too much memory (its share of --max-buffered-bytes, or --max-client-buffered-bytes); read responses or end calls, then retry",
-    cause: "Too many bytes are buffered for the client.",
+    text: "keelson: this client holds too much memory (#); read responses or end calls, then retry",
+    cause: "Too many bytes are buffered for the client, or for all clients together.",
     remedy:
       "Read responses sooner, and request less data at once. Behind an HTTP proxy, the operator should set --max-buffered-bytes to 2.5 times the largest burst of requests, or let the proxy pass TCP through.",
   },
@@ -177,8 +176,7 @@ export const REASONS = {
   TOO_MANY_HTTP_REQUESTS: {
     status: "UNAVAILABLE",
     applied: "no",
-    text:
-      "keelson: too many requests at once (a share of --max-buffered-bytes, or --max-client-buffered-bytes); retry when some of them have ended",
+    text: "keelson: too many requests at once (#); retry when some of them have ended",
     cause: "Thousands of HTTP requests are in progress, of this client or of all.",
     remedy: "Wait for responses before sending more requests, or have the operator raise the member's limits.",
   },

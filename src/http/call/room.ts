@@ -1,13 +1,7 @@
 /** The memory reservations of a call over HTTP: one for its request, and one for converting its response. */
 
 import { BudgetShare, type Holding, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
-import {
-  CALL_EVICTED,
-  type LocalMessage,
-  NO_BUFFER_SPACE,
-  ownError,
-  type RpcError,
-} from "../../transport/rpc/call/mod.ts";
+import { callEvicted, type LocalMessage, noBufferSpace, ownError } from "../../transport/rpc/call/mod.ts";
 import type { HttpRequest, Lifetime } from "../exchange/mod.ts";
 import { WATCH_PATHS } from "./calls.ts";
 import { sizeOf } from "./pieces.ts";
@@ -18,12 +12,12 @@ const PIECED_RESPONSE_COST = 256 * 1024;
 const CONVERSION_COPIES = 4;
 
 /**
- * Adds `size` bytes of memory to `reservation`, and returns a promise if it has to wait for them. Fails with `error` if
+ * Adds `size` bytes of memory to `reservation`, and returns a promise if it has to wait for them. Fails with `errorOf` if
  * the reservation ends first.
  */
-function hold(reservation: Reservation, size: number, error: RpcError): Promise<void> | undefined {
+function hold(reservation: Reservation, size: number, errorOf: typeof noBufferSpace): Promise<void> | undefined {
   const take = (): undefined => {
-    if (!reservation.tryHold(size)) throw error;
+    if (!reservation.tryHold(size)) throw errorOf(reservation);
   };
   return reservation.expect(size)?.then(take) ?? take();
 }
@@ -56,7 +50,7 @@ export class RequestRoom extends Reservation {
     const total = Math.max(received, Math.min(this.announcedSize, this.limit));
     const more = total - this.#grantedSize;
     this.#grantedSize = total;
-    return hold(this, more, NO_BUFFER_SPACE);
+    return hold(this, more, noBufferSpace);
   }
 }
 
@@ -115,7 +109,7 @@ export class ConversionRoom extends Reservation {
         budget?.noteRefusal();
         throw ownError("RESPONSE_TOO_LARGE");
       }
-      await hold(this, size, CALL_EVICTED);
+      await hold(this, size, callEvicted);
       this.#size = size;
     } catch (reason) {
       if (!(message instanceof Uint8Array)) message.close();

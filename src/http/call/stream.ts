@@ -3,20 +3,14 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
-import {
-  type Holding,
-  type LastingLimit,
-  type MemoryBudget,
-  Reservation,
-  Scheduler,
-  Use,
-} from "../../transport/admission/mod.ts";
+import { type Holding, type MemoryBudget, Reservation, Scheduler, Use } from "../../transport/admission/mod.ts";
 import {
   CANCELED,
   gatherMessage,
   type LocalMessage,
   type LocalStreamCall,
-  NO_BUFFER_SPACE,
+  memoryErrors,
+  noBufferSpace,
   reportFault,
   type RpcError,
   startStream,
@@ -24,7 +18,6 @@ import {
   statusOfFault,
   type StreamMethod,
   type StreamReceiver,
-  tryLater,
 } from "../../transport/rpc/call/mod.ts";
 import { DirectResponse, type HttpRequest, type Outlet, type OutletListener } from "../exchange/mod.ts";
 import { type CallContext, callOptions, cancelAtDeadline, OBSERVE_PATH, WATCH_PATHS } from "./calls.ts";
@@ -55,11 +48,7 @@ const BLOCKED_MS = 5;
 /** A stream yields to the scheduler after sending this many bytes of messages. */
 const TURN_SIZE = 64 * 1024;
 
-const NO_ROOM: Readonly<Record<LastingLimit, RpcError>> = {
-  server: tryLater("TOO_MANY_STREAMS", { detail: "--max-buffered-bytes" }),
-  share: tryLater("TOO_MANY_STREAMS", { detail: "this client's share of --max-buffered-bytes" }),
-  client: tryLater("TOO_MANY_STREAMS", { detail: "--max-client-buffered-bytes" }),
-};
+const NO_ROOM = memoryErrors("TOO_MANY_STREAMS");
 
 export interface StreamOptions {
   /** The RPC path of the method that the stream will call. */
@@ -185,7 +174,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     }
     const asCall = new Reservation(this.#budget);
     this.keep(asCall);
-    if (!asCall.tryHold(size)) throw NO_BUFFER_SPACE;
+    if (!asCall.tryHold(size)) throw noBufferSpace(asCall);
   }
 
   /** Holds a memory reservation until the stream is over, and then releases it. */

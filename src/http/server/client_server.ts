@@ -5,9 +5,15 @@ import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ByteStream, Detach, Network } from "../../io/net.ts";
 import { systemClock } from "../../io/system/mod.ts";
-import { ArrivalQueue, Budget, type BudgetShare, type ConnectionLimitKind } from "../../transport/admission/mod.ts";
+import {
+  ArrivalQueue,
+  Budget,
+  type BudgetShare,
+  type ConnectionLimitKind,
+  type MemoryLimit,
+} from "../../transport/admission/mod.ts";
 import type { Http1Server } from "../../transport/http1/mod.ts";
-import { Code, logFaultsTo, RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
+import { Code, logFaultsTo, memoryErrors, RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { GrpcRouter } from "../../transport/rpc/grpc/mod.ts";
 import { Http2Server, type Http2ServerOptions } from "../../transport/rpc/http2/mod.ts";
 import {
@@ -175,10 +181,12 @@ export class ClientServer {
     const certificates = this.#certificates;
     const methods = options.methods.map((method) => certificates.explaining(method));
     const app = createClientApp({ ...settings, ...options, methods, stopSignal, access, availability });
-    let refusal: HttpApp | undefined;
+    const refusals: Partial<Record<MemoryLimit, HttpApp>> = {};
     const appOf: AppOf = (request) => {
       request.outlet.isTurningAway = isTurningAway;
-      return request.tryAdmit() ? app : refusal ??= createRefusalApp(tryLater("TOO_MANY_HTTP_REQUESTS"), access);
+      if (request.tryAdmit()) return app;
+      const { refusedLimit = "server" } = request.budget;
+      return refusals[refusedLimit] ??= createRefusalApp(TOO_MANY_REQUESTS[refusedLimit], access);
     };
     const application = new GrpcRouter(options.methods, {
       clock,
@@ -236,6 +244,8 @@ export class ClientServer {
     await Promise.all([this.#http1?.stop(deadlineMs, IDLE_AT_STOP_MS), this.#http2?.drain(deadlineMs)]);
   }
 }
+
+const TOO_MANY_REQUESTS = memoryErrors("TOO_MANY_HTTP_REQUESTS");
 
 const CONNECTION_LIMITS: Readonly<Record<ConnectionLimitKind, string>> = {
   total: "--max-connections, ulimit -n",

@@ -35,8 +35,8 @@ import { assert } from "../../base/assert.ts";
 import { addTo, allowanceOf, callsOf, chargedOf, type ClientAccount, lastingOf, transitOf } from "./client_account.ts";
 import { GUEST_ALLOWANCE_SIZE, GUEST_FRACTION, GUEST_TENANT, type GuestLimit } from "./guests.ts";
 import { Fraction } from "./limits.ts";
-import { type ClientLimit, hasRoom, LASTING_LEFT_FRACTION, Pools, TRANSIT_FRACTION } from "./pools.ts";
-import type { LastingLimit } from "./pools.ts";
+import { type ClientLimit, hasRoom, LASTING_LEFT_FRACTION, type Pool, Pools, TRANSIT_FRACTION } from "./pools.ts";
+import type { MemoryLimit } from "./pools.ts";
 import { msUntil } from "./rate_meter.ts";
 import { type NamedTenant, TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
@@ -80,7 +80,7 @@ export interface MemoryBudget {
    */
   readonly isTight?: boolean;
   /** Returns the limit that `size` more bytes of lasting memory (as for watchers) would exceed, if any. */
-  lastingLimit?(size: number): LastingLimit | undefined;
+  lastingLimit?(size: number): MemoryLimit | undefined;
   /**
    * Returns the guest limit that `size` more bytes would exceed, if any, and records the refusal in the metrics. It
    * does not check `lastingLimit`, which applies to guests too.
@@ -88,8 +88,10 @@ export interface MemoryBudget {
   admitGuestMemory?(size: number, nowMs: number): GuestLimit | undefined;
   /** Starts charging output that this client has not read to the unsent pool. See `SparePool.hold`. */
   holdUnsent?(onStall: () => void): Holding;
-  /** Counts and logs that the client was refused memory, or that its buffered data was evicted. */
-  noteRefusal?(): void;
+  /** Counts and logs that the client was refused memory, or that its buffered data was evicted. Default: "server". */
+  noteRefusal?(limit?: MemoryLimit): void;
+  /** The limit at which the client was last refused memory. */
+  readonly refusedLimit?: MemoryLimit;
   /** The client's account in the scheduler. Without one, its work runs as background work. */
   readonly time?: TimeAccount;
   /** The same object for all calls of one connection. It counts the calls that have begun there. */
@@ -107,6 +109,11 @@ export interface Wait {
 }
 
 type LimitFlag = `--max-${"" | "client-"}${"connections" | "calls" | "requests-per-second"}`;
+
+/** Names the limit at which a pool has refused `size` bytes. It is the total if any other client would be refused too. */
+function limitOfPool(pool: Pick<Pool, "limit" | "used">, size: number): MemoryLimit {
+  return hasRoom(pool, size, 0, size) ? "share" : "server";
+}
 
 export class Budget extends Pools {
   /** Creates the `BudgetShare` that counts the memory and calls of a new connection from `remoteAddress`. */
@@ -136,6 +143,7 @@ export class BudgetShare implements MemoryBudget {
   remoteBodyCount = 0;
   /** The number of calls that have ever begun on this connection. */
   begunCount = 0;
+  refusedLimit: MemoryLimit = "server";
   readonly time: TimeAccount;
   readonly #budget: Pools;
   /** If this is the share of one user on a connection, the share of that connection. */
@@ -225,7 +233,7 @@ export class BudgetShare implements MemoryBudget {
     for (const share of isInBurst && !requests.has(this) ? requests.connections : [this]) {
       if (!(share instanceof BudgetShare) || share.#address !== this.#address || !requests.has(share)) continue;
       if (share !== this && share.#callCount > 1) continue;
-      share.noteRefusal();
+      share.noteRefusal(share.#transitLimit);
       requests.endWaitersOf(share);
     }
   }
@@ -262,8 +270,9 @@ export class BudgetShare implements MemoryBudget {
   }
 
   tryReserve(size: number): boolean {
-    if (!this.hasRoomFor(size)) {
-      this.noteRefusal();
+    const limit = this.#callsLimit(size);
+    if (limit !== undefined) {
+      this.noteRefusal(limit);
       return false;
     }
     this.#change(this.#used + size);
@@ -272,19 +281,34 @@ export class BudgetShare implements MemoryBudget {
 
   /** Whether `size` more bytes for open calls fit within the memory limits, so that `tryReserve` would succeed. */
   hasRoomFor(size: number): boolean {
+    return this.#callsLimit(size) === undefined;
+  }
+
+  /** Returns the limit that `size` more bytes for open calls would exceed, if any. */
+  #callsLimit(size: number): MemoryLimit | undefined {
     const { allowanceSize, allowancePool, sharedPool } = this.#budget;
     const used = this.#used + size;
     const allowance = Math.min(used, allowanceSize);
     const moreAllowance = allowance - Math.min(this.#used, allowanceSize);
     const more = size - moreAllowance;
     if (moreAllowance > 0 && !hasRoom(allowancePool, allowance, this.#ofClient(allowanceOf), moreAllowance)) {
-      return false;
+      return limitOfPool(allowancePool, moreAllowance);
     }
-    if (more <= 0) return true;
+    if (more <= 0) return undefined;
+    if (!this.#isWithinClientLimit(more, Fraction.CALLS)) return "client";
     // Ignore the memory of this connection's admitted requests. Otherwise, in a burst, the admitted requests would
     // leave no space for the calls that still wait.
     const pool = { limit: sharedPool.limit, used: sharedPool.used - this.#transit - this.#borrowed };
-    return hasRoom(pool, used - allowance, this.#ofClient(callsOf), more) && this.#clientHasRoom(more, Fraction.CALLS);
+    const fits = hasRoom(pool, used - allowance, this.#ofClient(callsOf), more) &&
+      this.#clientHasRoom(more, Fraction.CALLS);
+    return fits ? undefined : limitOfPool(pool, more);
+  }
+
+  /** The limit that leaves this connection the least memory in transit. */
+  get #transitLimit(): MemoryLimit {
+    const { transitSpace } = this.#budget;
+    const leftSize = this.#clientBytesMax * TRANSIT_FRACTION - this.#client.transit.used;
+    return leftSize < transitSpace.limit - transitSpace.used ? "client" : limitOfPool(transitSpace, SMALL_SIZE_MAX);
   }
 
   /**
@@ -308,7 +332,8 @@ export class BudgetShare implements MemoryBudget {
     return new UnreadInput(() => this.#budget.unread.hold(this.#client, () => (this.noteRefusal(), onEvict())));
   }
 
-  noteRefusal(): void {
+  noteRefusal(limit: MemoryLimit = "server"): void {
+    this.refusedLimit = limit;
     this.#budget.noteRefusal("bytes");
     this.#budget.onBytesRefused?.(this.#address.name);
   }
@@ -327,7 +352,7 @@ export class BudgetShare implements MemoryBudget {
     return size <= SMALL_SIZE_MAX;
   }
 
-  lastingLimit(size: number): LastingLimit | undefined {
+  lastingLimit(size: number): MemoryLimit | undefined {
     if (size + LASTING_LEFT_FRACTION * this.#ofClient(lastingOf) > this.#budget.lastingLeftSize) return "server";
     if (this.#clientHasRoom(size, Fraction.LASTING) || this.#isWithinAllowance(this.#lasting, size)) return undefined;
     return this.#isWithinClientLimit(size, Fraction.LASTING) ? "share" : "client";

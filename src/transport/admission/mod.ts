@@ -57,7 +57,7 @@ export {
   BUFFERED_BYTES_MIN,
   type ClientLimits,
   type ConnectionLimitKind,
-  type LastingLimit,
+  type MemoryLimit,
   RPC_BUFFERED_BYTES_MAX,
 } from "./pools.ts";
 export { type ClientAccount, clientAddress } from "./client_account.ts";

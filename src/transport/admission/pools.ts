@@ -90,11 +90,8 @@ export interface ClientLimits {
 /** The limits that a client can exceed. */
 export type ClientLimit = "connections" | "calls" | "requests" | "bytes";
 
-/**
- * The limit that refuses lasting memory: the server's total, the client's fair share, or the configured per-client
- * limit.
- */
-export type LastingLimit = "server" | "share" | "client";
+/** The limit that refuses memory: the server's total, the client's fair share, or the configured per-client limit. */
+export type MemoryLimit = "server" | "share" | "client";
 
 /** The limit that refuses a connection: the server's total, one address's share of it, or the guests' part. */
 export type ConnectionLimitKind = "total" | "address" | "guests";

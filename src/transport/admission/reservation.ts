@@ -2,6 +2,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { BudgetShare, type MemoryBudget } from "./budget.ts";
+import type { MemoryLimit } from "./pools.ts";
 import type { Waiter, WaitQueue } from "./wait_queue.ts";
 
 /** A resource with a single owner. `close` is idempotent. */
@@ -70,6 +71,11 @@ export class Reservation implements Waiter {
 
   get isOver(): boolean {
     return this.#isOver;
+  }
+
+  /** The limit at which the reservation's client was last refused memory. */
+  get refusedLimit(): MemoryLimit | undefined {
+    return this.#budget.refusedLimit;
   }
 
   /** Takes `size` more bytes, or returns false if there is no space. A negative size releases bytes. */

@@ -1,6 +1,7 @@
 /** The limits on connections, open calls and request rates, and the client that each is charged to. */
 import { describe, expect, test } from "bun:test";
 import { Budget, type BudgetShare, Reservation, Use } from "../../../src/transport/admission/mod.ts";
+import { noBufferSpace } from "../../../src/transport/rpc/call/mod.ts";
 
 const MIB = 1024 * 1024;
 const CLOCK = { nowMs: 0, monotonicMs: () => CLOCK.nowMs };
@@ -16,6 +17,19 @@ function connectAll(budget: Budget, address: string): number {
   while (budget.tryConnect(`${address}:${count}`)) count++;
   return count;
 }
+
+test("a refusal of memory names the limit that was reached", () => {
+  const refusalAt = (budget: Budget): string => {
+    const share = budget.share("10.0.0.1:1");
+    while (share.tryReserve(64 * 1024));
+    return noBufferSpace(share).message;
+  };
+  expect(refusalAt(new Budget(64 * MIB))).toContain("(this client's share of --max-buffered-bytes)");
+  expect(refusalAt(new Budget(64 * MIB, { clientBytesMax: MIB }))).toContain("(--max-client-buffered-bytes)");
+  const full = new Budget(64 * MIB);
+  full.sharedPool.add(full.sharedPool.limit);
+  expect(refusalAt(full)).toContain("(--max-buffered-bytes)");
+});
 
 describe("connections", () => {
   test("of one address never take all, so that another one is served", () => {

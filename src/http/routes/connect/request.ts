@@ -4,7 +4,7 @@ import { type DescMethod, fromJsonString, type Message, toBinary } from "@bufbui
 import { Code, ConnectError } from "@connectrpc/connect";
 import { compressedFlag, type EnvelopedMessage } from "@connectrpc/connect/protocol";
 import type { Reservation } from "../../../transport/admission/mod.ts";
-import { NO_BUFFER_SPACE, pathOf } from "../../../transport/rpc/call/mod.ts";
+import { noBufferSpace, pathOf } from "../../../transport/rpc/call/mod.ts";
 import { type CallContext, readBody, readBytes, RequestRoom, UNCHECKED_SIZE_MAX } from "../../call/mod.ts";
 import type { HttpRequest } from "../../exchange/mod.ts";
 import { checkForLibrary, type JsonLimits, measureJson } from "../json/mod.ts";
@@ -69,7 +69,7 @@ export class RpcRequest {
     const envelopes = new EnvelopeReader(this.#sizeMax);
     const text = this.protocol.isText ? new Base64Reader() : undefined;
     const hold = (size: number): undefined => {
-      if (!reservation.tryHold(size)) throw NO_BUFFER_SPACE;
+      if (!reservation.tryHold(size)) throw noBufferSpace(reservation);
     };
     await this.http.body.read(async (chunk) => {
       const bytes = text?.read(chunk) ?? chunk;

@@ -3,12 +3,7 @@
 import { type DescMessage, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type Reservation } from "../../../transport/admission/mod.ts";
-import {
-  type LocalStreamCall,
-  type Metadata,
-  NO_BUFFER_SPACE,
-  statusOfFault,
-} from "../../../transport/rpc/call/mod.ts";
+import { type LocalStreamCall, type Metadata, noBufferSpace, statusOfFault } from "../../../transport/rpc/call/mod.ts";
 import { readBody, type RequestRoom, UNCHECKED_SIZE_MAX } from "../../call/mod.ts";
 import type { HttpRequest } from "../../exchange/mod.ts";
 import { type JsonLimits, JsonValues, measureJson, STREAMED_JSON_SIZE_MAX } from "../json/mod.ts";
@@ -84,7 +79,7 @@ export async function forwardMessages(
       reservation.give(heldSize);
       heldSize = source.shrink();
       if (chunk === undefined || call.isClosed || source.pendingSize > STREAMED_JSON_SIZE_MAX) return stop();
-      if (!reservation.tryHold(heldSize)) throw NO_BUFFER_SPACE;
+      if (!reservation.tryHold(heldSize)) throw noBufferSpace(reservation);
       if (source.pendingSize > UNCHECKED_SIZE_MAX) await (checked ??= type.checkCaller(call.metadata, request));
     } catch (reason) {
       if (!isMalformedJson(reason)) call.cancel(statusOfFault(reason));

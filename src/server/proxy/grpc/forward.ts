@@ -11,7 +11,7 @@ import { EtcdError, type TransportCall } from "../../../client/mod.ts";
 import {
   CANCELED,
   type Method,
-  NO_BUFFER_SPACE,
+  noBufferSpace,
   ownError,
   pathOf,
   type RpcError,
@@ -54,7 +54,7 @@ export function forwardCall(
   const { translation = AS_IT_IS } = options;
   const message = translation.request(request);
   const held = new Reservation(call.budget);
-  if (!held.tryHold(PROXY_CALL_COST)) throw NO_BUFFER_SPACE;
+  if (!held.tryHold(PROXY_CALL_COST)) throw noBufferSpace(held);
   const refuse = (error: RpcError) => {
     held.end();
     fail(call, error);
@@ -119,7 +119,7 @@ export async function respondBy(
   respond: (ask: Ask) => Promise<Uint8Array>,
 ): Promise<void> {
   const held = new Reservation(call.budget);
-  if (!held.tryHold(PROXY_CALL_COST)) throw NO_BUFFER_SPACE;
+  if (!held.tryHold(PROXY_CALL_COST)) throw noBufferSpace(held);
   let last: AdmittedCall | undefined;
   held.keep({ close: () => last?.close() });
   let giveUp = (_reason: RpcError) => {};

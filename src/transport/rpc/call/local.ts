@@ -9,7 +9,7 @@
  */
 
 import type { MemoryBudget } from "../../admission/mod.ts";
-import { countUntilReceived, NO_BUFFER_SPACE } from "./room.ts";
+import { countUntilReceived, noBufferSpace } from "./room.ts";
 import {
   type Call,
   Code,
@@ -364,7 +364,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
     }
     if (!this.budget.tryReserve(costOf(message))) {
       if (!(message instanceof Uint8Array)) message.close();
-      this.abort(NO_BUFFER_SPACE);
+      this.abort(noBufferSpace(this.budget));
       return true;
     }
     this.#responses.push(message instanceof Uint8Array ? message.slice() : message);

@@ -55,5 +55,5 @@ export {
   type UnaryMethod,
 } from "./local.ts";
 export { type MethodTable, pathOf } from "./paths.ts";
-export { CALL_EVICTED, NO_BUFFER_SPACE, RESPONSE_DROPPED, RESULT_TOO_LARGE, retryWithRoom } from "./room.ts";
+export { callEvicted, memoryErrors, noBufferSpace, RESPONSE_DROPPED, RESULT_TOO_LARGE, retryWithRoom } from "./room.ts";
 export type { Span, Tracer } from "./tracing.ts";

@@ -1,14 +1,46 @@
 /** Errors and retries for calls that exceed the memory budget. */
 
+import type { OwnReason } from "../../../base/errors/reasons.ts";
 import type { Job } from "../../../base/steps.ts";
-import { BudgetShare, type MemoryBudget, Reservation, type TimeAccount, Use } from "../../admission/mod.ts";
+import {
+  BudgetShare,
+  type MemoryBudget,
+  type MemoryLimit,
+  Reservation,
+  type TimeAccount,
+  Use,
+} from "../../admission/mod.ts";
 import type { Call, RpcError } from "./call.ts";
-import { ownError, tryLater } from "./errors.ts";
+import { ownError, type OwnErrorOptions, tryLater } from "./errors.ts";
+
+const MEMORY_LIMITS: Readonly<Record<MemoryLimit, string>> = {
+  server: "--max-buffered-bytes",
+  share: "this client's share of --max-buffered-bytes",
+  client: "--max-client-buffered-bytes",
+};
+
+/** Returns the error of `reason` for each memory limit. They are built once, because refusals come in bursts. */
+export function memoryErrors(reason: OwnReason, options?: OwnErrorOptions): Readonly<Record<MemoryLimit, RpcError>> {
+  const at = (limit: MemoryLimit): RpcError => tryLater(reason, { ...options, detail: MEMORY_LIMITS[limit] });
+  return { server: at("server"), share: at("share"), client: at("client") };
+}
+
+const NO_BUFFER_SPACE = memoryErrors("BUFFER_LIMIT_EXCEEDED", { metadata: { applied: "no" } });
+const CALL_EVICTED = memoryErrors("BUFFER_LIMIT_EXCEEDED");
+
+/** Whatever knows the limit at which memory has just been refused. */
+type Refused = Pick<MemoryBudget, "refusedLimit">;
 
 /** The error for work that cannot wait for memory: new calls, and messages to a client that does not read. */
-export const NO_BUFFER_SPACE: RpcError = tryLater("BUFFER_LIMIT_EXCEEDED", { metadata: { applied: "no" } });
-/** Like NO_BUFFER_SPACE, for a call whose handler has run, so that its request may have been applied. */
-export const CALL_EVICTED: RpcError = tryLater("BUFFER_LIMIT_EXCEEDED");
+export function noBufferSpace({ refusedLimit = "server" }: Refused): RpcError {
+  return NO_BUFFER_SPACE[refusedLimit];
+}
+
+/** Like `noBufferSpace`, for a call whose handler has run, so that its request may have been applied. */
+export function callEvicted({ refusedLimit = "server" }: Refused): RpcError {
+  return CALL_EVICTED[refusedLimit];
+}
+
 export const RESULT_TOO_LARGE: RpcError = ownError("RESPONSE_TOO_LARGE", { metadata: { applied: "no" } });
 /**
  * The error for a response that is dropped as a last resort, because unread responses fill the whole memory budget. The

@@ -3,12 +3,12 @@ import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { copyBytes } from "../../../base/memory/native_bytes.ts";
 import {
   type Call,
-  CALL_EVICTED,
+  callEvicted,
   CANCELED,
   Code,
   countedCode,
   type MessageBody,
-  NO_BUFFER_SPACE,
+  noBufferSpace,
   OUT_OF_TIME,
   RpcError,
   statusOfFault,
@@ -167,7 +167,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     else {
       // No handler has seen the call, so send REFUSED_STREAM, after which clients retry automatically.
       if (this.#begun < 0 && this.stream.isPaused) this.stream.reset(ErrorCode.REFUSED_STREAM);
-      this.cancel(this.#begun < 0 ? NO_BUFFER_SPACE : CALL_EVICTED, true);
+      this.cancel(this.#begun < 0 ? noBufferSpace(this.budget) : callEvicted(this.budget), true);
     }
   }
 
@@ -305,7 +305,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
       this.#keptSize += size;
       return true;
     }
-    this.cancel(NO_BUFFER_SPACE, true);
+    this.cancel(noBufferSpace(this.budget), true);
     return false;
   }
 

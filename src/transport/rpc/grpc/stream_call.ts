@@ -1,4 +1,4 @@
-import { Code, type MessageBody, type Method, NO_BUFFER_SPACE, type RpcError, type StreamCall } from "../call/mod.ts";
+import { Code, type MessageBody, type Method, noBufferSpace, type RpcError, type StreamCall } from "../call/mod.ts";
 import { GrpcCall } from "./call.ts";
 
 /**
@@ -47,7 +47,7 @@ export class GrpcStreamCall extends GrpcCall implements StreamCall {
     this.sendHeaders();
     const isFlowing = this.sendMessage(message);
     if (isFlowing !== undefined) return isFlowing;
-    this.cancel(NO_BUFFER_SPACE, true);
+    this.cancel(noBufferSpace(this.budget), true);
     return true;
   }
 

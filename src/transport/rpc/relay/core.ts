@@ -14,8 +14,8 @@ import {
   type MessageBody,
   metadataFromPairs,
   type Method,
-  NO_BUFFER_SPACE,
   NO_METADATA,
+  noBufferSpace,
   type RequestPart,
   RpcError,
 } from "../call/mod.ts";
@@ -253,7 +253,7 @@ class CoreLane extends Lane implements CallLane {
     this.#relay.callCount++;
     // Only the metadata is charged to the memory budget here. The front thread charges the call itself.
     const cost = this.#metadataCost;
-    if (!this.share.tryBeginCall(cost)) return this.send(ToFront.FAIL, id, ...encodeStatus(NO_BUFFER_SPACE));
+    if (!this.share.tryBeginCall(cost)) return this.send(ToFront.FAIL, id, ...encodeStatus(noBufferSpace(this.share)));
     if (method.kind === "unary") new CoreUnaryCall(this, id, method, deadlineMs, cost).start(method, request);
     else new CoreStreamCall(this, id, method, deadlineMs, cost).start(method, request);
   }

@@ -13,7 +13,7 @@ import {
   type MessageBody,
   type Metadata,
   type Method,
-  NO_BUFFER_SPACE,
+  noBufferSpace,
   type RequestPart,
   type RpcError,
   statusOfFault,
@@ -224,7 +224,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   send(message: Uint8Array): boolean {
     if (this.isClosed) return true;
     if (this.lane.trySend(ToFront.MESSAGE, this.id, 0, message)) return this.#onSent(message.length);
-    this.abort(NO_BUFFER_SPACE);
+    this.abort(noBufferSpace(this.lane.share));
     return true;
   }
 
@@ -248,7 +248,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
     switch (kind) {
       case ToCore.MESSAGE:
         if (!this.#isPaused) return this.#deliver(bytes);
-        if (!this.budget.tryReserve(costOf(bytes.length))) return this.abort(NO_BUFFER_SPACE);
+        if (!this.budget.tryReserve(costOf(bytes.length))) return this.abort(noBufferSpace(this.budget));
         this.cost += costOf(bytes.length);
         this.#held.push(bytes.slice());
         return;

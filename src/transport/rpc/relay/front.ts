@@ -13,8 +13,8 @@ import {
   CANCELED,
   type Metadata,
   type Method,
-  NO_BUFFER_SPACE,
   NO_METADATA,
+  noBufferSpace,
   RpcError,
   type StreamCall,
   type UnaryCall,
@@ -227,7 +227,7 @@ export class FrontLane extends Lane {
     }
     // The clocks of two threads need not have the same origin.
     const leftMs = deadlineMs === Infinity ? Infinity : deadlineMs - this.#relay.clock.monotonicMs();
-    if (!this.trySend(ToCore.CALL + method, id, leftMs, request)) throw NO_BUFFER_SPACE;
+    if (!this.trySend(ToCore.CALL + method, id, leftMs, request)) throw noBufferSpace(this.share);
     return id;
   }
 
@@ -239,7 +239,9 @@ export class FrontLane extends Lane {
     for (const [name, value] of metadata.entries()) if (!firsts.has(name)) firsts.set(name, value);
     const text = JSON.stringify([...firsts]);
     const cost = metadataCost(text.length, firsts.size);
-    if (text !== this.#metadataText && !this.trySend(ToCore.METADATA, 0, cost, utf8(text))) throw NO_BUFFER_SPACE;
+    if (text !== this.#metadataText && !this.trySend(ToCore.METADATA, 0, cost, utf8(text))) {
+      throw noBufferSpace(this.share);
+    }
     this.#keepMetadata(metadata, text, cost);
   }
 

@@ -5,7 +5,7 @@ import {
   RELAY_REQUEST_WINDOW_SIZE,
   RELAY_RESPONSE_WINDOW_SIZE,
 } from "./limits.ts";
-import { type MessageBody, NO_BUFFER_SPACE, type StreamCall, type UnaryCall } from "../call/mod.ts";
+import { type MessageBody, noBufferSpace, type StreamCall, type UnaryCall } from "../call/mod.ts";
 import type { FrontBody } from "./front_body.ts";
 import type { Lane } from "./lane.ts";
 import { costOf, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
@@ -71,7 +71,7 @@ export class FrontStream implements FrontCall {
     const { id, call } = this;
     if (this.#isNarrow) this.#lane.send(ToCore.WINDOW, id, RELAY_NARROW_WINDOW_SIZE);
     call.onMessage((message) => {
-      if (!this.#lane.trySend(ToCore.MESSAGE, id, 0, message)) throw NO_BUFFER_SPACE;
+      if (!this.#lane.trySend(ToCore.MESSAGE, id, 0, message)) throw noBufferSpace(this.#lane.share);
       this.#sentCost += costOf(message.length);
       if (this.#sentCost >= RELAY_REQUEST_WINDOW_SIZE) call.pause();
     });

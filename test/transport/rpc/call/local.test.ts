@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { NO_BUFFER_SPACE } from "../../../../src/transport/rpc/call/mod.ts";
+import { noBufferSpace } from "../../../../src/transport/rpc/call/mod.ts";
 import { Budget } from "../../../../src/transport/admission/budget.ts";
 import {
   callUnary,
@@ -202,7 +202,7 @@ test("what a caller has not taken counts in the budget, and a stream for which t
     while (!given.isClosed) given.send(new Uint8Array(10_000));
   });
   const call = startStream(flood, undefined, { budget: budget.share("a") });
-  expect(causes).toEqual([`8 ${NO_BUFFER_SPACE.message}`]);
+  expect(causes).toEqual([`8 ${noBufferSpace({ refusedLimit: "share" }).message}`]);
   expect(budget.used).toBeGreaterThan(100_000);
   expect((await call.receive() as Uint8Array).length).toBe(10_000);
   call.cancel(CANCELED);

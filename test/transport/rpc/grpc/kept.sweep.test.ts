@@ -1,7 +1,7 @@
 /** The memory that stalled calls make the server hold: unfinished requests, waiting handlers and unread messages. */
 import { heapStats } from "bun:jsc";
 import { describe, expect, test } from "bun:test";
-import { NO_BUFFER_SPACE } from "../../../../src/transport/rpc/call/mod.ts";
+import { noBufferSpace } from "../../../../src/transport/rpc/call/mod.ts";
 import { Budget } from "../../../../src/transport/admission/budget.ts";
 import { concatBytes } from "../../../../src/base/bytes.ts";
 import { GRPC_MESSAGES_PER_TURN } from "../../../../src/transport/rpc/grpc/call.ts";
@@ -52,7 +52,7 @@ describe("a large request is counted", () => {
   test("and refused if server streams whose requests do not end have used up the room", async () => {
     const { peer } = serve(methods, { budget: new Budget(10 * SIZE) });
     const ids = Array.from({ length: 10 }, () => begin(peer, "/t.T/List"));
-    expect(await peer.status(ids[9])).toEqual([8, NO_BUFFER_SPACE.message]);
+    expect(await peer.status(ids[9])).toEqual([8, noBufferSpace({ refusedLimit: "share" }).message]);
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { NO_BUFFER_SPACE } from "../../../../src/transport/rpc/call/mod.ts";
+import { noBufferSpace } from "../../../../src/transport/rpc/call/mod.ts";
 import { concatBytes, utf8, utf8Text } from "../../../../src/base/bytes.ts";
 import { UNREAD_MS } from "../../../../src/transport/admission/mod.ts";
 import { HTTP2_SEND_HIGH_WATER } from "../../../../src/transport/rpc/http2/stream.ts";
@@ -197,7 +197,7 @@ describe("pause", () => {
     for (const each of [id, newer]) for (let i = 0; i < 4; i++) peer.data(each, new Uint8Array(16_000));
     await peer.settled();
     expect(causes).toEqual([Code.RESOURCE_EXHAUSTED]);
-    expect(await peer.status(id)).toEqual([8, NO_BUFFER_SPACE.message]);
+    expect(await peer.status(id)).toEqual([8, noBufferSpace({ refusedLimit: "server" }).message]);
     expect(budget.unread.size.used).toBe(64_000);
   });
 });
@@ -237,7 +237,7 @@ describe("sending", () => {
       for (let i = 0; i < 100; i++) call.send(new Uint8Array(10_000));
     })], { budget: new Budget(200_000) });
     const id = peer.open("/t.T/Send");
-    expect(causes).toEqual([NO_BUFFER_SPACE.message]);
+    expect(causes).toEqual([noBufferSpace({ refusedLimit: "share" }).message]);
     expect((await peer.answer(id)).reset).toBe(ErrorCode.CANCEL);
     expect(server.budget.used).toBe(0);
   });
