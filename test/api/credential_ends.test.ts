@@ -1,5 +1,5 @@
 /** Tests which lasting calls end when their credential expires or is revoked, and which continue. */
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { latin1, utf8 } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
@@ -13,6 +13,7 @@ import { Lock } from "../../src/gen/v3lockpb/lock_pb.ts";
 import { PROVIDER_LEEWAY_MS } from "../../src/io/tokens.ts";
 import { CREDENTIAL_REVIEW_MS } from "../../src/member/facade/open_credentials.ts";
 import type { MemberOptions } from "../../src/member/mod.ts";
+import { OpenCalls } from "../../src/member/tokens/open_calls.ts";
 import { factsOf, metadataFromPairs, type RpcError } from "../../src/transport/rpc/call/mod.ts";
 import { IssuedTokens, JwtTokens, readKeySet } from "../../src/transport/tokens/mod.ts";
 import { ISSUER, type IssuerKey, issueToken, keySetOf, newIssuerKey } from "../harness/issuer.ts";
@@ -238,6 +239,16 @@ test("a watch that ends for a renewed JWT gets progress at its start", async () 
   await clock.advance(2 * TOKEN_LIFE_MS);
   await server.call(KV.method.range, { key: NAME }, withToken(await jwt()));
   create();
+  expect(await clock.run(rest)).toEqual([AT_START, OUTDATED]);
+});
+
+test("a watch that ends for a suspected logout gets progress at its start", async () => {
+  await start({});
+  const ann = await logIn(server, "ann");
+  using add = spyOn(OpenCalls.prototype, "add");
+  const { rest } = await watchAfterChange(tokenIn(ann));
+  // A member does this for an unknown token after it has installed a snapshot with logouts.
+  for (const { end } of (add.mock.contexts[0] as OpenCalls).all()) end?.("possible");
   expect(await clock.run(rest)).toEqual([AT_START, OUTDATED]);
 });
 
