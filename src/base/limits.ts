@@ -49,3 +49,5 @@ export const REVISION_MAX = 2 ** 53 - 2 ** 32;
 
 /** The bytes of memory that a front thread, which serves client connections, takes under load. */
 export const FRONT_THREAD_SIZE = 128e6;
+/** The bytes of memory that the thread of a stage takes under load, with its rings and buffers. */
+export const STAGE_THREAD_SIZE = 48e6;

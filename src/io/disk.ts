@@ -53,6 +53,16 @@ export interface DiskSpace {
 
 export type Advice = "cache" | "drop";
 
+/** An open file, in a form that can be sent to another thread. */
+export interface FileLoan {
+  readonly path: string;
+  readonly descriptor: number;
+  /** A second descriptor, whose writes are durable when they return. */
+  readonly durableDescriptor: number | undefined;
+  /** Whether the file has changes that are not synced yet. */
+  readonly isDirty: boolean;
+}
+
 export interface File {
   readonly path: string;
   /** Tells the open file its new name after a rename, for `path` and for error messages. */
@@ -93,6 +103,11 @@ export interface File {
   syncData(): Promise<void>;
   /** `write` then `syncData` as one operation: the WAL's hot path, at most one hop to another thread. */
   writeDurable(data: Uint8Array, position: number): Promise<void>;
+  /**
+   * Lets another thread write to the file, in order with its other operations, until `use` resolves. Only the files of
+   * the real disk can be lent.
+   */
+  lend?<Result extends { readonly isFileDirty: boolean }>(use: (loan: FileLoan) => Promise<Result>): Promise<Result>;
   /**
    * Reserves real (zero reading) blocks up to `size` and extends the file to it: never sparse. ENOSPC if there is no
    * space.

@@ -156,6 +156,11 @@ export interface TlsServer {
    */
   publicSettings?(hello: ClientHello): TlsSettings | undefined;
   /**
+   * Offers a TCP connection for another thread, before its handshake. Returns whether it has detached the connection,
+   * of which this thread's acceptor then hears no more. Only Bun on Linux can detach one.
+   */
+  passOn?(hello: ClientHello, detach: Detach): boolean;
+  /**
    * Decides whether to admit a client whose certificate a CA has signed. Throws, or rejects, with the reason to refuse
    * it.
    */
@@ -172,6 +177,8 @@ export interface TlsServer {
 export interface TlsClient {
   /** The name that the server's certificate must hold, if not the host that is connected to. */
   readonly serverName?: string;
+  /** The protocols to offer by ALPN. Only Bun offers them. Default: none. */
+  readonly protocols?: readonly string[];
   /** Accepts any certificate. */
   readonly skipsVerification: boolean;
   settings(): TlsSettings;
@@ -223,6 +230,8 @@ export interface DetachedConnection {
   /** It tells this socket from a later one that has the same descriptor. */
   readonly inode: number;
   readonly remoteAddress: string;
+  /** The input that was read before the connection was detached. */
+  readonly head?: Uint8Array;
 }
 
 /** Takes a new connection out of this thread's event loop. Returns undefined, and leaves it there, if it cannot. */

@@ -136,6 +136,11 @@ export class SimulatedStream implements ByteStream {
     return this.#rest === undefined;
   }
 
+  keepCopy(): number {
+    this.#rest = this.#rest!.slice();
+    return this.#rest.length;
+  }
+
   end(): void {
     if (this.#isClosed || this.#isEnding) return;
     this.#isEnding = true;

@@ -18,7 +18,7 @@
 import * as fs from "node:fs";
 import { constants } from "node:os";
 import { dirname } from "node:path";
-import type { Advice, Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
+import type { Advice, Disk, DiskSpace, File, FileLoan, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
 import { installPathSyntax, WINDOWS_PATHS } from "../path.ts";
 import { installCrc32cLibrary } from "./crc32c.ts";
@@ -111,6 +111,32 @@ class SystemFile implements File {
     this.#fd = fd;
     this.#durableFd = durableFd;
     this.#libc = libc;
+  }
+
+  /** Returns a file that another thread has lent. That thread closes it. */
+  static borrow({ path, descriptor, durableDescriptor, isDirty }: FileLoan): SystemFile {
+    // Only Linux has threads that borrow files, and its writes and syncs do not need libc.
+    const file = new SystemFile(path, descriptor, durableDescriptor, undefined);
+    file.#isDirty = isDirty;
+    return file;
+  }
+
+  get isDirty(): boolean {
+    return this.#isDirty;
+  }
+
+  lend<Result extends { readonly isFileDirty: boolean }>(use: (loan: FileLoan) => Promise<Result>): Promise<Result> {
+    return this.#inOrder(async () => {
+      const loan = {
+        path: this.path,
+        descriptor: this.#fd,
+        durableDescriptor: this.#durableFd,
+        isDirty: this.#isDirty,
+      };
+      const result = await use(loan);
+      this.#isDirty = result.isFileDirty;
+      return result;
+    });
   }
 
   onRenamed(path: string): void {
@@ -311,6 +337,8 @@ class SystemFile implements File {
     await closeDescriptor(this.#fd, this.path);
   }
 }
+
+export const borrowFile: (loan: FileLoan) => File & { readonly isDirty: boolean } = SystemFile.borrow;
 
 class SystemDisk implements Disk {
   readonly #loadLibc: () => Promise<Libc | undefined>;

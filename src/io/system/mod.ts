@@ -19,7 +19,7 @@
  */
 export { systemClock } from "./clock/mod.ts";
 export { systemCrypto } from "./crypto.ts";
-export { CAN_RENAME_BUSY_DIRECTORY, EXCHANGE_SUFFIX, exchangeNames, spaceOf, systemDisk } from "./disk.ts";
+export { borrowFile, CAN_RENAME_BUSY_DIRECTORY, EXCHANGE_SUFFIX, exchangeNames, spaceOf, systemDisk } from "./disk.ts";
 export { diskError } from "./disk_error.ts";
 export { systemEntropy } from "./entropy.ts";
 export { endOnFault } from "./faults.ts";

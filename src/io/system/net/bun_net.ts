@@ -11,7 +11,8 @@ import type {
 } from "../../net.ts";
 import { withDialLimit } from "./bun_dial_limit.ts";
 import { loadSocketOptions, setListenerOptions } from "./bun_options.ts";
-import { detach, serve } from "./bun_accepted.ts";
+import { serve } from "./bun_accepted.ts";
+import { detach } from "./bun_detached.ts";
 import { BunStream, HANDLER, NO_OWNER, type SocketOwner } from "./bun_stream.ts";
 import { dialTls } from "./bun_tls.ts";
 import { connectTo, type DialTarget, formatAddress, hostOptions, listenOn, resolveAll } from "./address.ts";

@@ -18,6 +18,7 @@ import {
   type TlsServer,
   type TlsSettings,
 } from "../../net.ts";
+import { detach } from "./bun_detached.ts";
 import { descriptorOf, hasUnreadInput } from "./bun_options.ts";
 import { BunStream, HANDLER, NO_OWNER, type Socket, type SocketOwner } from "./bun_stream.ts";
 import { contextOf, optionsOf, protocolList } from "./bun_tls_settings.ts";
@@ -193,6 +194,7 @@ class ServerHandshake implements SocketOwner {
       }),
     });
     try {
+      if (this.#isPassedOn()) return this.#end();
       const publicSettings = this.#tls.publicSettings?.(readClientHello(this.#head));
       const options = publicSettings === undefined
         ? upgrade(this.#tls.settings(), requiresCertificate || acceptsCertificate)
@@ -202,6 +204,11 @@ class ServerHandshake implements SocketOwner {
       // The TLS settings cannot be loaded or used. If this error were not caught, any client could end the process.
       this.#refuse("", new TlsError("REFUSED", (error as Error).message, { cause: error }));
     }
+  }
+
+  #isPassedOn(): boolean {
+    const head = this.#head;
+    return this.#tls.passOn?.(readClientHello(head), () => detach(this.#socket, this.#remoteAddress, head)) ?? false;
   }
 
   #finish(socket: Socket, settings: TlsSettings, isComplete: boolean, error: Error | null | undefined): void {
@@ -324,6 +331,7 @@ export function dialTls(
     tls: {
       ...optionsOf(settings),
       serverName: tlsServerName(to, tls.serverName),
+      ...tls.protocols && { ALPNProtocols: protocolList(tls.protocols) },
       // `finish` checks the certificate instead of the runtime.
       rejectUnauthorized: false,
     },

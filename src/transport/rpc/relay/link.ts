@@ -10,7 +10,7 @@ import { RELAY_SLICE_SIZE } from "./limits.ts";
 import { RingBuffer } from "../../../base/ring_buffer.ts";
 import type { Waker } from "../../../io/threads.ts";
 import { pieceMemory } from "./piece_buffers.ts";
-import { Ring, ringMemory } from "./ring.ts";
+import { SharedRing, sharedRingMemory } from "../../../base/memory/shared_ring.ts";
 
 /** The size of a ring buffer between threads, a power of two. Each front thread has one in either direction. */
 const RELAY_RING_SIZE = 1024 * 1024;
@@ -41,8 +41,8 @@ export interface LinkEnd {
 }
 
 export function linkEnds(ringSize: number = RELAY_RING_SIZE): [LinkEnd, LinkEnd] {
-  const input = ringMemory(ringSize);
-  const output = ringMemory(ringSize);
+  const input = sharedRingMemory(ringSize);
+  const output = sharedRingMemory(ringSize);
   const [ownBell, otherBell] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(64)));
   const pieces = pieceMemory();
   return [
@@ -73,8 +73,8 @@ export class Link {
   /** How often the outgoing ring was found full. */
   fullCount = 0;
   readonly #parts: LinkParts;
-  readonly #input: Ring;
-  readonly #output: Ring;
+  readonly #input: SharedRing;
+  readonly #output: SharedRing;
   readonly #received: Uint8Array;
   readonly #receivedView: DataView;
   readonly #waiting = new RingBuffer<Sender>();
@@ -89,8 +89,8 @@ export class Link {
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
-    this.#input = new Ring(parts.end.input);
-    this.#output = new Ring(parts.end.output);
+    this.#input = new SharedRing(parts.end.input);
+    this.#output = new SharedRing(parts.end.output);
     this.#room = this.#output.room;
     this.batch = new Uint8Array(this.#output.size);
     this.batchView = new DataView(this.batch.buffer);

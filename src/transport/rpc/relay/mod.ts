@@ -16,7 +16,7 @@
  * 7. A large event crosses once for all its watchers, through the mirror. A small one is in each watcher's record, since
  *    copying it costs less than referring to it.
  *
- * Read: limits, ring, link, byte_queue, records, lane, mirror, piece_buffers; on a front thread: front, front_calls,
+ * Read: limits, link, byte_queue, records, lane, mirror, piece_buffers; on a front thread: front, front_calls,
  * front_body; on the core thread: core, core_calls, core_body.
  */
 export { CoreRelay, type RelayedServices } from "./core.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Budget, type BudgetShare, Reservation, STALL_MS, Use } from "../../../../src/transport/admission/mod.ts";
-import { Ring, ringMemory } from "../../../../src/transport/rpc/relay/ring.ts";
+import { SharedRing, sharedRingMemory } from "../../../../src/base/memory/shared_ring.ts";
 import { nextId } from "../../../../src/transport/rpc/relay/records.ts";
 import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
 import { callUnary, type UnaryCall, type UnaryMethod } from "../../../../src/transport/rpc/call/mod.ts";
@@ -74,8 +74,8 @@ test("at whichever moment a connection is lost, neither thread keeps anything of
 });
 
 test("a ring goes on when its positions pass 2^31", () => {
-  const memory = ringMemory(256);
-  const ring = new Ring(memory);
+  const memory = sharedRingMemory(256);
+  const ring = new SharedRing(memory);
   const target = new Uint8Array(256);
   new Int32Array(memory, 0, 17).fill(2 ** 31 - 300);
   for (const size of [200, 256, 199, 1]) {

@@ -7,19 +7,19 @@
  * Both positions only grow, and wrap at 32 bits. Each has one writer and a cache line of its own. A thread stores its
  * position after it has copied the bytes, so the other one never sees half of them.
  */
-import { assert } from "../../../base/assert.ts";
+import { assert } from "../assert.ts";
 
 const WRITTEN = 0;
 const READ = 16;
 const IS_ROOM_AWAITED = 32;
 const HEAD_SIZE = 192;
 
-export function ringMemory(size: number): SharedArrayBuffer {
+export function sharedRingMemory(size: number): SharedArrayBuffer {
   assert((size & size - 1) === 0, "the size of a ring is a power of two");
   return new SharedArrayBuffer(HEAD_SIZE + size);
 }
 
-export class Ring {
+export class SharedRing {
   readonly size: number;
   readonly #head: Int32Array;
   readonly #bytes: Uint8Array;
@@ -50,13 +50,22 @@ export class Ring {
   read(target: Uint8Array): number {
     const size = this.size - this.room;
     if (size === 0) return 0;
-    const read = this.#head[READ];
-    const start = read & this.size - 1;
-    const first = Math.min(size, this.size - start);
-    target.set(this.#bytes.subarray(start, start + first));
-    if (first < size) target.set(this.#bytes.subarray(0, size - first), first);
-    Atomics.store(this.#head, READ, read + size);
+    const first = this.peek(size);
+    target.set(first);
+    if (first.length < size) target.set(this.#bytes.subarray(0, size - first.length), first.length);
+    this.release(size);
     return size;
+  }
+
+  /** Returns a view of the oldest bytes, valid until `release`. The ring must hold `sizeMax`, and may show fewer. */
+  peek(sizeMax: number): Uint8Array {
+    const start = this.#head[READ] & this.size - 1;
+    return this.#bytes.subarray(start, Math.min(start + sizeMax, this.size));
+  }
+
+  /** Gives the space of the oldest `size` bytes back to the writer. */
+  release(size: number): void {
+    Atomics.store(this.#head, READ, this.#head[READ] + size);
   }
 
   /**

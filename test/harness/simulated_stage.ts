@@ -1,0 +1,67 @@
+/** Stages on the caller's thread. Memory that its user has given away is overwritten, so a late use of it shows. */
+
+import type { File } from "../../src/io/disk.ts";
+import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
+import { SharedStream, sharedStreamEnds, splice, type Stage, type StageMemory } from "../../src/io/stages/mod.ts";
+import { wakerBy } from "./relay.ts";
+
+const POISON = 0xdd;
+
+/** Schedules what another thread would do at a time of its own. */
+export type Later = (run: () => void) => void;
+
+export interface SimulatedStageOptions {
+  readonly later: Later;
+  /** Whether the thread runs. Default: always. */
+  readonly isRunning?: () => boolean;
+  readonly onJob?: (name: string) => void;
+}
+
+/** A job works on a copy of its memory. The caller's is poisoned meanwhile, and the copy afterwards. */
+export function simulatedStage({ later, isRunning = () => true, onJob }: SimulatedStageOptions): Stage {
+  const copies = new WeakMap<StageMemory, Uint8Array>();
+  return {
+    takes: isRunning,
+    run(job, input, memory, file: File) {
+      const own = memory.bytes;
+      const sent = structuredClone(input);
+      if (!copies.has(memory)) copies.set(memory, new Uint8Array(own.length));
+      const bytes = copies.get(memory)!;
+      onJob?.(job.name);
+      return memory.lend(async () => {
+        await new Promise<void>(later);
+        bytes.set(own);
+        own.fill(POISON);
+        const output = await Promise.try(() => job.run(sent, { bytes, file })).finally(() => new Promise<void>(later));
+        if (own.some((byte) => byte !== POISON)) throw new Error(`memory was written while "${job.name}" had it`);
+        own.set(bytes);
+        bytes.fill(POISON);
+        return structuredClone(output);
+      });
+    },
+  };
+}
+
+/** Returns the core thread's end of a stream whose socket a stage has. */
+export function throughStage(socket: ByteStream, ringSize: number, later: Later): ByteStream {
+  const [stageEnd, end] = sharedStreamEnds(ringSize);
+  const common = { waker: wakerBy(later), remoteAddress: socket.remoteAddress };
+  const staged = new PoisonedStream({ ...common, end: stageEnd, onDestroyed() {} });
+  const own = new PoisonedStream({ ...common, end, onDestroyed: () => later(() => staged.onOtherClosed(undefined)) });
+  splice(socket, staged, (error) => later(() => own.onOtherClosed(error)));
+  return own;
+}
+
+class PoisonedStream extends SharedStream {
+  override listen(listener: ByteStreamListener): void {
+    super.listen({
+      onData(bytes) {
+        listener.onData(bytes);
+        bytes.fill(POISON);
+      },
+      onEnd: () => listener.onEnd(),
+      onDrain: () => listener.onDrain(),
+      onClose: (error) => listener.onClose(error),
+    });
+  }
+}
