@@ -3,6 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Entropy } from "../../io/entropy.ts";
+import type { Stage } from "../../io/stages/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { PasswordHasher } from "../../io/passwords.ts";
 import type { ProviderTokens, SignedTokens } from "../../io/tokens.ts";
@@ -200,7 +201,9 @@ export interface MemberOptions extends AccessOptions {
   readonly keepsOldValues?: boolean;
   /** Bytes that the process may use: see memory_limits.ts. It may change, and is called often. Default: no limit. */
   readonly memoryLimit?: () => number;
-  /** Bytes that the process's front threads may take. They come out of the value cache. Default: 0. */
+  /** The thread that encodes and writes large appends to the WAL. Default: the member's own thread does. */
+  readonly logStage?: Stage;
+  /** Bytes that the process's other threads may take. They come out of the value cache. Default: 0. */
   readonly threadsSize?: () => number;
   /** The size of the value cache, in bytes. Default: no limit, and only large outdated values are evicted. */
   readonly valueCacheSize?: number;

@@ -141,6 +141,7 @@ async function initialize(
     clock: options.clock,
     log: options.log,
     observer: target.walObserver,
+    stage: options.logStage,
   });
   return await begin(options, { directory, checkpoint, compaction: undefined }, wal, metadata, origin);
 }
@@ -245,6 +246,7 @@ async function restart(
     clock,
     log,
     observer: target.walObserver,
+    stage: options.logStage,
   }, { metadata: (metadata) => failover.follow(replay.log, metadata), entry: (entry) => replay.entry(entry) });
   try {
     await supersedeUncommitted(opened, snapshot);

@@ -14,12 +14,13 @@
  *
  * Absent: a second copy of the log in memory (followers that lag get their entries through a cursor).
  *
- * Read: limits, record (the format), scanner, segment, directory, wal (append, cut, open), reader, tail (what counts as
- * torn), preallocation_mark, truncation, read_only, scan, follower (a log that another process writes), cursor (committed entries of a running member),
- * entries, purge, error.
+ * Read: limits, record (the format), scanner, segment, directory, wal (append, cut, open), append_job, reader, tail
+ * (what counts as torn), preallocation_mark, truncation, read_only, scan, follower (a log that another process writes),
+ * cursor (committed entries of a running member), entries, purge, error.
  *
  * An existing WAL directory is used in place, with its owner and mode; etcd replaces it.
  */
+export { WAL_APPEND_JOB } from "./append_job.ts";
 export { WalError } from "./error.ts";
 export { WalCursor } from "./cursor.ts";
 export { PREALLOCATION_MARK_NAME } from "./preallocation_mark.ts";

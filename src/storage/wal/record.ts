@@ -65,6 +65,9 @@ export function paddingSize(size: number): number {
 const RECORD_OVERHEAD_MAX = FRAME_SIZE + 2 + 6 + 6 + 7;
 /** The largest Entry without its data. */
 const ENTRY_HEADER_MAX = 2 + 9 + 9 + 9;
+export const ENTRY_RECORD_OVERHEAD_MAX: number = RECORD_OVERHEAD_MAX + ENTRY_HEADER_MAX;
+/** The largest record of a hard state, whose term, vote and commit index each have a tag. */
+export const STATE_RECORD_SIZE_MAX: number = RECORD_OVERHEAD_MAX + 9 + 11 + 9;
 
 /** A bit set of the protobuf field numbers of a HardState: 1 (term), 2 (vote) and 3 (commit). */
 const ALL_STATE_FIELDS = 0b1110;
@@ -90,6 +93,15 @@ export class RecordWriter {
   reset(retainedSize: number): void {
     if (this.bytes.length > Math.max(retainedSize, 8 * this.length)) this.bytes = new Uint8Array(retainedSize);
     this.length = 0;
+  }
+
+  /** Starts again with a copy of the `records` of another writer, whose running checksum is `crc`. */
+  continueAfter(records: Uint8Array, crc: number): void {
+    this.length = 0;
+    this.#reserve(records.length);
+    this.bytes.set(records);
+    this.length = records.length;
+    this.crc = crc;
   }
 
   /** Returns the bytes [start, length) followed by `size` zeros, without changing `length`. */

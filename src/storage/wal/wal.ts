@@ -30,8 +30,10 @@ import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError, type File, isDiskFull } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Entry, HardState } from "../../cluster/raft/mod.ts";
+import { type Stage, StageMemory } from "../../io/stages/mod.ts";
 import { parentOf } from "../../io/path.ts";
 import { LOST_AND_FOUND, syncParent } from "../path.ts";
+import { appendSizeMax, packAppend, WAL_APPEND_JOB } from "./append_job.ts";
 import { listSegments, selectSegments } from "./directory.ts";
 import { WalError } from "./error.ts";
 import { clearPreallocationMark, setPreallocationMark } from "./preallocation_mark.ts";
@@ -59,6 +61,12 @@ const ZERO_AHEAD_SIZE = 128 << 10;
 const ZERO_AHEAD_APPEND_SIZE_MIN = 1024;
 const ZERO_AHEAD_APPEND_SIZE_MAX = 32 << 10;
 
+/**
+ * An append with more bytes of entries goes to the stage, if there is one. For a smaller one, the way to another thread
+ * costs more than encoding it, and it may have to write zeros ahead.
+ */
+const STAGED_APPEND_SIZE_MIN = ZERO_AHEAD_APPEND_SIZE_MAX;
+
 /** A sync that takes longer is worth a warning (etcd's threshold). */
 const SLOW_SYNC_MS = 1000;
 /**
@@ -85,6 +93,8 @@ export interface WalOptions extends TruncationOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly observer?: WalObserver;
+  /** The thread that encodes and writes large appends. Default: this one does. */
+  readonly stage?: Stage;
 }
 
 export interface WalCreateOptions extends WalOptions {
@@ -159,6 +169,8 @@ export class Wal {
   #next: Promise<File | DiskError>;
   /** The number of segments preallocated so far. It is used to alternate between two temporary file names. */
   #nextCount = 0;
+  /** The memory in which large appends go to the stage. */
+  #stageMemory: StageMemory | undefined;
   #isBusy = false;
   #failure: Error | undefined;
 
@@ -316,25 +328,28 @@ export class Wal {
         return await this.#beginSegmentWith(hardState ?? this.#hardState, withoutReplaced(entries));
       }
       const writer = this.#writer;
-      let waiting: HardState | undefined;
       let firstIndex = Infinity;
+      let dataSize = 0;
       for (let i = 0; i < entries.length; i++) {
-        writer.entry(entries[i]);
+        const { index, data } = entries[i];
         // Later entries may replace earlier ones of the same write and begin at a lower index.
-        if (entries[i].index < firstIndex) firstIndex = entries[i].index;
+        if (index < firstIndex) firstIndex = index;
+        dataSize += data.length;
       }
-      if (hardState !== undefined) {
-        // A hard state never commits an entry of its own write, because recovery relies on that to recognise a torn
-        // tail (tail.ts). A follower may learn of an entry and its commit at once; then the next write carries the
-        // commit index.
-        const commitMax = Math.min(hardState.commit, firstIndex - 1);
-        if (hardState.commit > commitMax) waiting = hardState;
-        this.#recordState(waiting === undefined ? hardState : { ...hardState, commit: commitMax });
-        this.#hardState = hardState;
-      }
+      // A hard state never commits an entry of its own write, because recovery relies on that to recognise a torn tail
+      // (tail.ts). A follower may learn of an entry and its commit at once; then the next write carries the commit
+      // index.
+      const waiting = hardState !== undefined && hardState.commit >= firstIndex ? hardState : undefined;
+      const recorded = waiting === undefined ? hardState : { ...waiting, commit: firstIndex - 1 };
+      this.#hardState = hardState ?? this.#hardState;
       if (entries.length > 0) this.#lastIndex = entries[entries.length - 1].index;
-      if (!mustSync && writer.length < WAL_UNSYNCED_SIZE_MAX) return;
-      await this.#flush(this.#zeroAhead(entries.length));
+      if (this.#isForStage(entries.length, dataSize)) await this.#appendOnStage(entries, recorded);
+      else {
+        for (let i = 0; i < entries.length; i++) writer.entry(entries[i]);
+        if (recorded !== undefined) this.#recordState(recorded);
+        if (!mustSync && writer.length < WAL_UNSYNCED_SIZE_MAX) return;
+        await this.#flush(this.#zeroAhead(entries.length));
+      }
       if (waiting !== undefined) this.#recordState(waiting);
     } catch (error) {
       throw this.#fail(error);
@@ -439,6 +454,40 @@ export class Wal {
     this.#recordedCommit = hardState.commit;
   }
 
+  /** Whether an append is worth the way to the stage, and is one write that does not fill the segment. */
+  #isForStage(entryCount: number, dataSize: number): boolean {
+    const { stage } = this.#options;
+    if (stage === undefined || dataSize <= STAGED_APPEND_SIZE_MIN) return false;
+    const sizeMax = appendSizeMax(this.#writer.length, entryCount, dataSize);
+    return sizeMax <= WAL_WRITE_SIZE_MAX && this.#offset + sizeMax < this.#cutOffset && stage.takes(this.#tail.file);
+  }
+
+  /** Makes the buffer, the entries and the hard state durable at the end of the log. */
+  async #appendOnStage(entries: readonly Entry[], hardState: HardState | undefined): Promise<void> {
+    const writer = this.#writer;
+    const memory = this.#stageMemory ??= new StageMemory(WAL_WRITE_SIZE_MAX);
+    packAppend(memory.bytes, writer, entries);
+    const input = {
+      position: this.#offset,
+      bufferedSize: writer.length,
+      crc: writer.crc,
+      entryCount: entries.length,
+      hardState,
+    };
+    const { size, crc } = await this.#timed(this.#options.stage!.run(WAL_APPEND_JOB, input, memory, this.#tail.file));
+    writer.crc = crc;
+    this.#onWritten(size);
+    this.#durableCommit = this.#recordedCommit = hardState?.commit ?? this.#recordedCommit;
+  }
+
+  /** Moves the end of the log past `size` bytes that have become durable, and empties the buffer. */
+  #onWritten(size: number): void {
+    this.#writtenSize += size;
+    this.#options.observer?.written(size);
+    this.#offset += size;
+    this.#writer.reset(WAL_BUFFER_SIZE);
+  }
+
   /** How many zeros to write after the buffer. They never extend the segment. */
   #zeroAhead(entryCount: number): number {
     const { length } = this.#writer;
@@ -476,24 +525,22 @@ export class Wal {
       await file.truncate(end);
       await this.#timed(file.syncData());
     }
-    this.#writtenSize += writer.length;
-    this.#options.observer?.written(writer.length);
-    this.#offset = end;
-    writer.reset(WAL_BUFFER_SIZE);
+    this.#onWritten(writer.length);
     if (next !== undefined) await this.#cut(next);
     this.#durableCommit = this.#recordedCommit;
   }
 
   /** Measures a sync, and warns of a slow one as etcd does. */
-  async #timed(sync: Promise<void>): Promise<void> {
+  async #timed<Result>(sync: Promise<Result>): Promise<Result> {
     const { clock, log, observer } = this.#options;
     const startMs = clock.monotonicMs();
-    await sync;
+    const result = await sync;
     const durationMs = clock.monotonicMs() - startMs;
     observer?.synced(durationMs);
     if (durationMs > SLOW_SYNC_MS) {
       log.warn("slow fdatasync", { "took": `${durationMs.toFixed(0)}ms`, "expected-duration": "1s" });
     }
+    return result;
   }
 
   /**
