@@ -14,6 +14,7 @@ export const ENTRY_POINTS: readonly string[] = [
   "src/io/system/password_worker.ts",
   "src/io/system/macos/flush_worker.ts",
   "src/server/fronts/front_thread.ts",
+  "src/server/stages/stage_thread.ts",
   "src/server/authentication/users_worker.ts",
 ];
 

@@ -20,7 +20,7 @@ import { Budget } from "../transport/admission/mod.ts";
 import { type CertificateUse, namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
 import { consoleFiles } from "./console_page.ts";
 import { connectionsFor } from "./descriptors.ts";
-import { autoFrontCount } from "./front_count.ts";
+import { autoFrontCount } from "./thread_counts.ts";
 import { Fronts } from "./fronts/mod.ts";
 import { withSharedPorts } from "./networks.ts";
 

@@ -6,7 +6,7 @@
  * exit code: 2 where Go's flag package would give it, 1 otherwise.
  *
  * Read: command, container, data_directory, serve (start_fields), server (initial_cluster, join/, autopilot/,
- * moved_member, peer_port, networks, unsafe_disk, security, access, authentication/, descriptors, client_port, front_count, fronts/,
+ * moved_member, peer_port, networks, unsafe_disk, security, access, authentication/, descriptors, client_port, thread_counts, fronts/,
  * backup/, conditions, operations, process_vars, console_page), signals, ready, banner, version. The gRPC proxy
  * and the TCP gateway, which run as processes of their own, are in proxy/.
  */
@@ -16,7 +16,7 @@ export { autopilotMetrics } from "./autopilot/mod.ts";
 export { run } from "./command.ts";
 export { consoleFiles } from "./console_page.ts";
 export { connectionsFor } from "./descriptors.ts";
-export { autoFrontMetric } from "./front_count.ts";
+export { autoFrontMetric } from "./thread_counts.ts";
 export { frontMetrics } from "./fronts/mod.ts";
 export { processVars } from "./process_vars.ts";
 export { tellReady } from "./ready.ts";

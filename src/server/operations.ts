@@ -26,8 +26,9 @@ import { type AuthenticationSetup, usersFileMetrics } from "./authentication/mod
 import { autopilotMetrics, type Pilot } from "./autopilot/mod.ts";
 import type { BackupSupervisor } from "./backup/mod.ts";
 import { publicConditions } from "./conditions.ts";
-import { autoFrontCount, autoFrontMetric } from "./front_count.ts";
+import { autoFrontCount, autoFrontMetric } from "./thread_counts.ts";
 import type { Fronts } from "./fronts/mod.ts";
+import type { Stages } from "./stages/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { processVars } from "./process_vars.ts";
 
@@ -42,6 +43,7 @@ export interface OperationsParts {
   readonly pilot: Pilot | undefined;
   readonly authentication: AuthenticationSetup;
   readonly fronts: Fronts;
+  readonly stages: Stages | undefined;
   readonly budget: Budget;
   readonly methods: readonly Method[];
   readonly api: ApiMetrics;
@@ -75,6 +77,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
         ...usersFileMetrics(authentication.isFileFailing),
         autoFrontMetric(autoFrontCount(config)),
         ...fronts.metrics(),
+        ...parts.stages?.metrics() ?? [],
       ],
     );
   const page = pageFor(false);

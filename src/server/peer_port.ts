@@ -5,12 +5,13 @@ import { ConnectionLimit, Listener } from "../http/mod.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { backgroundZstd, descriptorLimit, systemClock, systemNetwork } from "../io/system/mod.ts";
 import type { MemberUrl } from "../cluster/membership/mod.ts";
-import { PeerTransport } from "../cluster/peer/mod.ts";
+import { ENTRIES_PROTOCOL, PeerTransport } from "../cluster/peer/mod.ts";
 import type { Security } from "../transport/tls/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { peerConnectionsFor } from "./descriptors.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { withLocalAddress, withSharedPorts } from "./networks.ts";
+import type { Stages } from "./stages/mod.ts";
 
 export class PeerPort {
   readonly transport: PeerTransport;
@@ -33,13 +34,14 @@ export class PeerPort {
    * Opens the sockets. A peer that calls before the transport has started gets a 503, and may retry. Throws
    * ListenError, with nothing left open.
    */
-  static async open(config: Config, security: Security, log: ProcessLogger): Promise<PeerPort> {
+  static async open(config: Config, security: Security, log: ProcessLogger, stages?: Stages): Promise<PeerPort> {
     const max = peerConnectionsFor(descriptorLimit());
     const limit = new ConnectionLimit(
       max,
       () => log.warn("too many connections of peers; closed a new one", { "limit": max }),
     );
-    const network = config.socketReusePort ? withSharedPorts(systemNetwork) : systemNetwork;
+    const peerNetwork = stages?.peerNetwork(systemNetwork) ?? systemNetwork;
+    const network = config.socketReusePort ? withSharedPorts(peerNetwork) : peerNetwork;
     const opened: Listener[] = [];
     try {
       // While a running cluster adopts `--secret-file`, one address serves both http and https, so that its members
@@ -59,8 +61,9 @@ export class PeerPort {
     }
     const localAddress = config.peerLocalAddress;
     const transport = new PeerTransport({
-      network: localAddress ? withLocalAddress(systemNetwork, localAddress) : systemNetwork,
+      network: localAddress ? withLocalAddress(peerNetwork, localAddress) : peerNetwork,
       tls: security.client(),
+      entriesTls: security.client([ENTRIES_PROTOCOL, "http/1.1"]),
       compression: backgroundZstd,
       clock: systemClock,
       log,

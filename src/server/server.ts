@@ -48,6 +48,8 @@ import { expiriesOf, openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
 import type { Security } from "../transport/tls/mod.ts";
 import { withSharedPorts } from "./networks.ts";
+import { hasStages } from "./thread_counts.ts";
+import { Stages } from "./stages/mod.ts";
 import { withoutSync } from "./unsafe_disk.ts";
 
 /** How long a stopping server waits for the audit log to write its last lines. */
@@ -89,8 +91,9 @@ export async function startServer(
   const tracing = await startTracing(config, log);
   const writeAudit = () => audit?.writeNow();
   if (audit !== undefined) process.on("exit", writeAudit);
+  const stages = hasStages(config) ? new Stages(log) : undefined;
   // Sockets first: a port in use is found before the data directory is touched.
-  const peers = await PeerPort.open(config, security.peer, log);
+  const peers = await PeerPort.open(config, security.peer, log, stages);
   let front: ClientPort | undefined;
   let monitoring: OperationsServer | undefined;
   let member: Member | undefined;
@@ -120,7 +123,7 @@ export async function startServer(
       security.client?.close();
       security.peer.close();
       // This comes last, so that the wait for the threads takes no time from the checkpoint.
-      await front?.fronts.terminate();
+      await Promise.all([front?.fronts.terminate(), stages?.terminate()]);
     }
   };
   tasks.onStop(() => pilot?.stop());
@@ -160,7 +163,8 @@ export async function startServer(
       piloted,
       onWait,
       access,
-      threadsSize: () => fronts.memorySize,
+      stages,
+      threadsSize: () => fronts.memorySize + (stages?.memorySize ?? 0),
       statistics: () =>
         processStatistics({
           methods: handlers?.methods ?? [],
@@ -212,7 +216,7 @@ export async function startServer(
     const certificates = new CertificateWatch({ clock: tasks, log, expiries });
     if (config.backup !== undefined) backup = await backUp(config, config.backup, member, log);
     const served = { config, live, log, member, front, peers, certificates, events, tracing, audit, backup };
-    handlers = makeHandlers({ ...served, pilot, authentication });
+    handlers = makeHandlers({ ...served, pilot, authentication, stages });
     monitoring.start(handlers.operations);
     for (const address of monitoring.addresses) log.info("serving metrics", { address });
     // As in etcd, clients wait until this member takes part in its cluster.
@@ -296,6 +300,7 @@ interface MemberStart {
   readonly tasks: TaskGroup;
   readonly transport: Transport;
   readonly access: AccessOptions;
+  readonly stages: Stages | undefined;
   readonly threadsSize: () => number;
   readonly statistics: () => ProcessStatistics;
   readonly conditions: () => Condition[];
@@ -377,6 +382,7 @@ async function startMember(start: MemberStart): Promise<Member> {
     keepsOldValues: valueCacheSize === Infinity,
     valueCacheSize,
     memoryLimit,
+    logStage: start.stages?.log,
     threadsSize: start.threadsSize,
     processStatistics: statistics,
     processConditions: start.conditions,
@@ -408,7 +414,7 @@ interface Handlers {
   readonly debug: DebugOptions;
 }
 
-function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authentication">): Handlers {
+function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authentication" | "stages">): Handlers {
   const { config, live, log, member, front, peers, tracing, audit } = parts;
   const api = new ApiMetrics();
   const methods = services(member, {

@@ -5,7 +5,7 @@ import { readFileSettings } from "../../src/config/flags/file.ts";
 import { cacheSizeMax, unevictableSizeMax } from "../../src/member/common/memory_limits.ts";
 import type { MemberOptions } from "../../src/member/common/options.ts";
 import { connectionsFor } from "../../src/server/descriptors.ts";
-import { frontCountFor } from "../../src/server/front_count.ts";
+import { fitsStages, frontCountFor } from "../../src/server/thread_counts.ts";
 
 const LARGE = {
   coreCount: 64,
@@ -28,12 +28,28 @@ test.each([
   [4.5, 4, 3],
   [8, 16, 7],
   [96, 256, 8],
-  [96, 8, 6],
+  [96, 8, 5],
   [96, 3, 2],
   [96, 1.6, 1],
   [96, 1.5, 0],
 ])("%p cores and %p GB get %d front threads", (coreCount, gigabytes, count) => {
   expect(countFor({ coreCount, memorySize: gigabytes * 1e9 })).toBe(count);
+});
+
+test.each(
+  [
+    ["auto", { coreCount: 4, memorySize: 5e9 }, true],
+    ["auto", { coreCount: 3 }, false],
+    ["auto", { memorySize: 4e9 }, false],
+    ["auto", { descriptorCount: 1400 }, false],
+    [0, {}, false],
+    [1, { coreCount: 2 }, true],
+    [8, { memorySize: 8e9 }, false],
+    [1, { reservableSize: 64e9 }, false],
+    [1, { spareTaskCount: 100 }, false],
+  ] as const,
+)("with front-threads %p and the limits %j, stages have threads: %p", (frontThreads, limits, expected) => {
+  expect(fitsStages({ ...makeConfig(new Settings()), frontThreads }, { ...LARGE, ...limits })).toBe(expected);
 });
 
 test.each([["0", 8], ["536870912", 0], ["4Gi", 3]])("front-threads-auto-bytes %s allows %d", (size, count) => {

@@ -18,6 +18,8 @@ export interface PeerContext {
   readonly log: Logger;
   readonly complaints: Complaints;
   readonly client: HttpClient;
+  /** The client for the streams of appends. Its connections are marked with ENTRIES_PROTOCOL, so it has its own. */
+  readonly entriesClient: HttpClient;
   /** If undefined, compressed snapshots are neither sent nor accepted. */
   readonly compression: BackgroundCompression | undefined;
   readonly handler: HandlerGate;

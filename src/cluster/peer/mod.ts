@@ -26,6 +26,7 @@
 export { PEER_REQUESTS_MAX } from "./http/mod.ts";
 export { PeerTransport, type PeerTransportParts } from "./peer_transport.ts";
 export { PeerMetrics, PeerStatistics } from "./peer_statistics.ts";
+export { ENTRIES_PROTOCOL } from "./stream_kind.ts";
 export { urlAsker } from "./request_call.ts";
 export { ReportClient } from "./reports.ts";
 export type { AskUrl, PeerRequest, PeerResponse, SnapshotView, Transport, TransportHandler } from "./transport.ts";

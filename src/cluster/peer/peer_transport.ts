@@ -27,6 +27,8 @@ export interface PeerTransportParts {
   readonly network: Network;
   /** The TLS client for peers with "https" URLs. */
   readonly tls?: TlsClient;
+  /** The TLS client that offers ENTRIES_PROTOCOL. Default: `tls`. */
+  readonly entriesTls?: TlsClient;
   /** Compresses snapshots for peers that can decompress them. Default: none is compressed. */
   readonly compression?: BackgroundCompression;
   readonly clock: Clock;
@@ -54,6 +56,7 @@ interface Running {
 export class PeerTransport implements Transport {
   readonly #parts: PeerTransportParts;
   readonly #client: HttpClient;
+  readonly #entriesClient: HttpClient;
   readonly #server: Http1Server;
   readonly #peers = new Map<bigint, Peer>();
   /** Set between `start` and `stop`. */
@@ -63,9 +66,10 @@ export class PeerTransport implements Transport {
   readonly statistics = new PeerStatistics();
 
   constructor(parts: PeerTransportParts) {
-    const { network, tls, clock, writeTimeoutMs } = parts;
+    const { network, tls, entriesTls = tls, clock, writeTimeoutMs } = parts;
     this.#parts = parts;
     this.#client = new HttpClient({ network, clock, tls });
+    this.#entriesClient = new HttpClient({ network, clock, tls: entriesTls });
     this.#server = new Http1Server({
       clock,
       handler: (exchange) => this.#handle(exchange),
@@ -94,6 +98,7 @@ export class PeerTransport implements Transport {
       log,
       complaints: new Complaints(clock, log),
       client: this.#client,
+      entriesClient: this.#entriesClient,
       compression: this.#parts.compression,
       handler: new HandlerGate(handler),
       identity,
@@ -120,6 +125,7 @@ export class PeerTransport implements Transport {
     running?.remotes.stop();
     const closed = running?.context.handler.close();
     this.#client.close();
+    this.#entriesClient.close();
     await this.#server.stop(PEER_STOP_MS);
     await closed;
   }

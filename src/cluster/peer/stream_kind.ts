@@ -10,6 +10,12 @@ import {
   writeLinkHeartbeat,
 } from "./codec/mod.ts";
 
+/**
+ * With this ALPN protocol, a member announces a connection for a stream of appends, which either side may leave to
+ * another thread. It offers "http/1.1" too, and no server selects this one (frozen: on the wire).
+ */
+export const ENTRIES_PROTOCOL = "keelson-entries";
+
 export interface StreamEncoder {
   write(writer: WireWriter, message: Message): void;
   writeLinkHeartbeat(writer: WireWriter): void;
@@ -26,6 +32,8 @@ export interface StreamKind {
   readonly name: string;
   /** The URL path of the stream. The member that opens the stream appends its own ID. */
   readonly path: string;
+  /** The client of the peer's context that opens the stream. */
+  readonly client: "client" | "entriesClient";
   /** Makes the encoder of a new stream. */
   encoder(): StreamEncoder;
   decoder(memberId: bigint, peerId: bigint, receive: (message: Message) => void): StreamDecoder;
@@ -36,6 +44,7 @@ const messageEncoder: StreamEncoder = { write: writeFramedMessage, writeLinkHear
 export const MESSAGE_STREAM: StreamKind = {
   name: "stream Message",
   path: "/raft/stream/message/",
+  client: "client",
   encoder: () => messageEncoder,
   decoder: (_memberId, _peerId, receive) => new MessageStreamDecoder(receive),
 };
@@ -43,6 +52,7 @@ export const MESSAGE_STREAM: StreamKind = {
 export const APPEND_STREAM: StreamKind = {
   name: "stream MsgApp v2",
   path: "/raft/stream/msgapp/",
+  client: "entriesClient",
   encoder: () => new AppendStreamEncoder(),
   decoder: (memberId, peerId, receive) => new AppendStreamDecoder(memberId, peerId, receive),
 };

@@ -47,7 +47,8 @@ export class StreamReader implements HttpCallListener {
   }
 
   #dial(): void {
-    const { clock, client, identity, fields, connectTimeoutMs, readTimeoutMs, writeTimeoutMs } = this.#link.context;
+    const { clock, identity, fields, connectTimeoutMs, readTimeoutMs, writeTimeoutMs } = this.#link.context;
+    const client = this.#link.context[this.#kind.client];
     this.#dialledMs = clock.monotonicMs();
     this.#url = this.#link.picker.picked;
     if (this.#url === undefined) return this.#failDial("it has no peer URL");
@@ -79,9 +80,9 @@ export class StreamReader implements HttpCallListener {
       return;
     }
     if (!hasStreams(headers)) return this.#refuse("it is no member that has streams");
-    const { identity, log, client } = this.#link.context;
+    const { identity, log, client, entriesClient } = this.#link.context;
     // Connections that were opened while DNS was outdated may lead to another member, and later requests would use them.
-    client.dropIdle(this.#url!, 0);
+    for (const pool of [client, entriesClient]) pool.dropIdle(this.#url!, 0);
     this.#decoder = this.#kind.decoder(identity.id, this.#link.peerId, this.#receive);
     this.#link.status.streamOpened(headers);
     log.info("established TCP streaming connection with remote peer", this.#logFields());

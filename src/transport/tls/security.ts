@@ -240,12 +240,13 @@ export class Security {
   }
 
   /** Returns the TLS configuration for outgoing connections to the same kind of port on other servers. */
-  client(): TlsClient {
+  client(protocols?: readonly string[]): TlsClient {
     const serverName = () => this.#serverName;
     return {
       get serverName() {
         return serverName();
       },
+      protocols,
       skipsVerification: this.options.isSelfSigned,
       settings: () =>
         this.#settingsOf(this.#derived?.current.pair ?? this.#client?.current, !this.options.isSelfSigned),

@@ -1,0 +1,15 @@
+/**
+ * The threads that take work on bytes off the core thread (`io/stages`). The *log* thread encrypts and decrypts the
+ * peers' streams of entries, and encodes and writes large appends to the WAL.
+ *
+ * Invariants
+ * 1. A thread starts when it first has work. With `--front-threads 0`, or without memory to spare, none does.
+ * 2. The core thread listens, holds the TLS files, and judges every certificate. A stage only runs the handshake.
+ * 3. Heartbeats, votes and the peers' requests do not pass through a stage, so it cannot hide a stuck core thread.
+ * 4. A thread that fails or exits takes the process with it, since a write to the WAL may be half done.
+ * 5. The threads end with their member.
+ *
+ * Read: messages, errors; on the core thread: stage_worker, peer_sockets, stages; on a stage's thread: stage_thread,
+ * jobs, sockets.
+ */
+export { Stages } from "./stages.ts";
