@@ -39,6 +39,8 @@ const MEMBERS: Minimums = {
   "large entries": 50,
   "fronts: late wake-ups": 100,
   "fronts: full rings": 20,
+  "stages: streams": 100,
+  "stages: append to the WAL": 100,
   // The network.
   "faults: connections broken": 30,
   "faults: connections held up": 30,

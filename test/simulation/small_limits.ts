@@ -55,6 +55,7 @@ const LIMITS: Readonly<Record<string, number>> = {
   PREFETCHED_SIZE_MAX: 200,
   WATCH_LOADED_SIZE_MAX: 400,
   WAL_WRITE_SIZE_MAX: 600,
+  STAGED_APPEND_SIZE_MIN: 40,
   // The backlog of a stalled WAL has several pieces.
   APPEND_SIZE: 400,
   ENTRY_MEMORY_SIZE: 16,

@@ -6,7 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { encodeEnvelope } from "@connectrpc/connect/protocol";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { autoFrontCount } from "../../../src/server/front_count.ts";
+import { autoFrontCount } from "../../../src/server/thread_counts.ts";
 import { delay, until, within } from "../../harness/until.ts";
 import { bytes, Client, encode, pathOf } from "../../processes/client.ts";
 import { buildVariant } from "../../runner/mod.ts";

@@ -18,6 +18,7 @@ const STALLED_DISK = "test/member/stalled_disk.test.ts";
 const VERDICT = "test/cluster/autopilot/verdict.test.ts";
 
 export const RARE_BUGS: Readonly<Record<string, RareBug>> = {
+  "skip-fsync-on-stage": { seed: 155, testFile: "test/storage/wal/append_job.test.ts" },
   // In the world of members.
   "skip-checkpoint-fsync": { seed: 39, testFile: "test/storage/bolt/crash.sweep.test.ts" },
   "judge-membership-change-once": { seed: 26, testFile: "test/member/cluster/reconfiguration.test.ts" },

@@ -56,6 +56,17 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "hasBackground = !this.#root.isBacklogged && this.",
   ],
   ["lose-wake-up-of-full-ring", "relay/link", "if (size > 0 && this.#input.takeRoomWish())", "if (false)"],
+  ["send-reused-ring", "stages/splice", "target.keepCopy!();", ""],
+  ["skip-fsync-on-stage", "wal/append_job", "file.writeDurable(", "file.write("],
+  [
+    "reuse-lent-memory",
+    "wal",
+    "const { size, crc } = await this.#timed(this.#options.stage!.run(WAL_APPEND_JOB, input, memory, this.#tail.file));",
+    `const { bytes } = memory;
+    const running = this.#options.stage!.run(WAL_APPEND_JOB, input, memory, this.#tail.file);
+    bytes.set(entries[0].data, 32 * entries.length + writer.length + 1);
+    const { size, crc } = await this.#timed(running);`,
+  ],
   ["read-without-read-index", "loop/requests", "if (leadership.canReadAlone)", "if (this.#parts.raft.leader !== 0n)"],
   ["apply-twice", "bootstrap", "if (entry.index <= this.#appliedIndex)", "if (entry.index < this.#appliedIndex)"],
   ["ignore-removals", "own_membership", "applied.memberId });", "applied.type === 1 ? 0n : applied.memberId });"],

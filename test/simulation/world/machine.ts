@@ -27,6 +27,7 @@ import { MemberObserver } from "./observer.ts";
 import { type SimulatedFront, startFront } from "./front.ts";
 import type { Program } from "./older_program.ts";
 import type { Random } from "./random.ts";
+import { type SimulatedStages, startStages } from "./stages.ts";
 import type { World } from "./world.ts";
 import { servicesOf } from "../../harness/services.ts";
 
@@ -89,6 +90,7 @@ export class Process {
   member: Member | undefined;
   methods: ReadonlyMap<string, Method> = new Map();
   front: SimulatedFront | undefined;
+  stages: SimulatedStages | undefined;
   readonly #share = new Budget(MEMORY_BUDGET).share("clients");
   endedMs = Infinity;
   /** Its member has published itself. A real server accepts clients only from then on. */
@@ -208,6 +210,7 @@ export class Machine {
     world.coverage.count("starts");
     if (process.program !== "this release") world.coverage.count("starts of older programs");
     world.story.tell(() => `${this.name} starts ${process.program}${readingCostMs > 0 ? ", slowly" : ""}`);
+    if (world.setup.hasStages) process.stages = startStages(time, this.#random.branch("stages"), world.coverage);
     time.run(0, () => {
       const transport = process.transport = this.#listen(process);
       Member.start(this.#memberOptions(process, transport)).then(
@@ -371,10 +374,11 @@ export class Machine {
   }
 
   /** Opens the peer ports. Who comes before the member has started is told so. */
-  #listen({ host, time }: Process): PeerTransport {
+  #listen({ host, time, stages }: Process): PeerTransport {
     const { peerTimeoutMs } = this.#world.setup;
+    const network = stages?.around(host) ?? host;
     const transport = new PeerTransport({
-      network: host,
+      network,
       compression: this.#compresses ? simulatedZstd(time) : undefined,
       clock: time,
       log: this.#world.log(this.name),
@@ -385,7 +389,7 @@ export class Machine {
       writeTimeoutMs: peerTimeoutMs,
     });
     const acceptor = { onStream: (stream: ByteStream) => transport.serve(stream), onStreamClosed() {} };
-    for (const port of PEER_PORTS) void host.listen({ host: this.name, port }, acceptor);
+    for (const port of PEER_PORTS) void network.listen({ host: this.name, port }, acceptor);
     return transport;
   }
 
@@ -434,6 +438,7 @@ export class Machine {
       dataDirectory: "data",
       walDirectory: "",
       walSegmentSize: WAL_SEGMENT_SIZE,
+      logStage: process.stages?.stage,
       peerUrls: [peerUrlOf(this.name)],
       clientUrls: [this.clientUrl],
       clusterToken: this.#token(process.wrongVolume),

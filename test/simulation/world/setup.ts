@@ -22,6 +22,8 @@ export interface Setup {
   readonly isSpoiled: boolean;
   /** Clients reach members through the rings of a front thread. */
   readonly hasFronts: boolean;
+  /** Members leave jobs and streams to other threads. */
+  readonly hasStages: boolean;
   /** See refused_leader.ts and slow_return.ts. */
   readonly hasRefusedLeader: boolean;
   readonly hasSlowReturn: boolean;
@@ -69,6 +71,7 @@ export function drawSetup(random: Random): Setup {
     // A branch that leaves the seeds alone that once found something else.
     isSpoiled: random.branch("spoiler").chance(0.2),
     hasFronts: random.branch("fronts").chance(0.2),
+    hasStages: random.branch("stages").chance(0.2),
     hasRefusedLeader: random.branch("refused leader").chance(0.3),
     hasSlowReturn: random.branch("slow return").chance(0.25),
     hasOlderPrograms: random.branch("older programs").chance(0.3),
