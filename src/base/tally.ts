@@ -71,6 +71,7 @@ export class Amount {
   }
 
   add(more: number): void {
+    if (more === 0) return;
     this.own += more;
     const units = Math.floor(this.own / this.#unit) - this.#publishedUnits;
     if (units === 0) return;

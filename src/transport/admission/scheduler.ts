@@ -102,8 +102,7 @@ export class Scheduler {
   }
 
   /** Returns true if the account may work inline until `isTimeUp`, and starts charging it. Otherwise, submit a job. */
-  tryRun(account: TimeAccount): boolean {
-    const nowMs = this.#clock.monotonicMs();
+  tryRun(account: TimeAccount, nowMs: number = this.#clock.monotonicMs()): boolean {
     const isReentry = account === this.#current;
     if (isReentry && nowMs < this.#deadlineMs) return true;
     if (isReentry && this.#isCharging) return false;
@@ -117,8 +116,8 @@ export class Scheduler {
   }
 
   /** Like `tryRun`, for reading requests. It also returns false if the account has too many writes in flight. */
-  tryRead(account: TimeAccount): boolean {
-    return this.tryRun(account) && !this.#hasTooManyWrites(account, this.#enteredMs);
+  tryRead(account: TimeAccount, nowMs?: number): boolean {
+    return this.tryRun(account, nowMs) && !this.#hasTooManyWrites(account, this.#enteredMs);
   }
 
   /** Whether the running work has to yield. */

@@ -1,5 +1,6 @@
 import type { BudgetShare } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import type { BufferPool } from "../../../base/memory/buffer_pool.ts";
 
 /** An array with its view. Creating the view moves the array's bytes, and costs several times as much as the array. */
 interface Storage {
@@ -18,8 +19,14 @@ function storageOf(bytes: Uint8Array): Storage {
   return { bytes, view: new DataView(bytes.buffer) };
 }
 
-function newStorage(size: number): Storage {
-  return size <= SMALL_SIZE ? spares.pop() ?? storageOf(new Uint8Array(SMALL_SIZE)) : storageOf(new Uint8Array(size));
+function newStorage(size: number, pool: BufferPool | undefined): Storage {
+  if (size <= SMALL_SIZE) return spares.pop() ?? storageOf(new Uint8Array(SMALL_SIZE));
+  return storageOf(pool === undefined ? new Uint8Array(size) : pool.take(size));
+}
+
+function freeStorage(storage: Storage, pool: BufferPool | undefined): void {
+  if (storage.bytes.length > SMALL_SIZE) pool?.give(storage.bytes);
+  else if (storage !== NO_STORAGE && spares.length < SPARE_COUNT_MAX) spares.push(storage);
 }
 
 /**
@@ -33,14 +40,17 @@ export class ByteQueue {
   end = 0;
   readonly #share: BudgetShare;
   readonly #uncountedSizeMin: number;
+  readonly #pool: BufferPool | undefined;
   #storage: Storage = NO_STORAGE;
   #countedSize = 0;
 
   /**
    * The queue charges its buffer to the memory budget `share`. If it grows to `uncountedSizeMin` bytes or more, it
-   * releases that charge, and the queue's owner must charge the bytes instead.
+   * releases that charge, and the queue's owner must charge the bytes instead. Large buffers come from `pool`, if there
+   * is one, which rounds their size up.
    */
-  constructor(share: BudgetShare, uncountedSizeMin: number = Infinity) {
+  constructor(share: BudgetShare, uncountedSizeMin: number = Infinity, pool?: BufferPool) {
+    this.#pool = pool;
     this.#share = share;
     this.#uncountedSizeMin = uncountedSizeMin;
   }
@@ -64,7 +74,7 @@ export class ByteQueue {
   claim(size: number): number {
     if (this.end + size > this.bytes.length) {
       const kept = this.bytes.subarray(this.start, this.end);
-      const storage = newStorage(kept.length + Math.max(size, kept.length));
+      const storage = newStorage(kept.length + Math.max(size, kept.length), this.#pool);
       storage.bytes.set(kept);
       this.#replace(storage, kept.length);
       this.#count(Math.min(this.bytes.length, this.#uncountedSizeMin));
@@ -83,13 +93,13 @@ export class ByteQueue {
   }
 
   #count(size: number): void {
-    this.#share.reserve(size);
-    this.#share.release(this.#countedSize);
+    if (size > this.#countedSize) this.#share.reserve(size - this.#countedSize);
+    else this.#share.release(this.#countedSize - size);
     this.#countedSize = size;
   }
 
   #replace(storage: Storage, size: number): void {
-    if (this.bytes.length === SMALL_SIZE && spares.length < SPARE_COUNT_MAX) spares.push(this.#storage);
+    freeStorage(this.#storage, this.#pool);
     this.#storage = storage;
     this.bytes = storage.bytes;
     this.view = storage.view;

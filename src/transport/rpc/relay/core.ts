@@ -150,9 +150,11 @@ class CoreLane extends Lane implements CallLane {
 
   override receive(bytes: Uint8Array, view: DataView, start: number, end: number): void {
     const { scheduler, parts: { clock } } = this.#relay;
-    if (this.#reading === "at once" && !scheduler.tryRead(this.share.time)) this.#readInTurn();
+    if (this.#reading === "at once") {
+      this.nowMs = clock.monotonicMs();
+      if (!scheduler.tryRead(this.share.time, this.nowMs)) this.#readInTurn();
+    }
     if (this.#reading !== "at once") return this.keepUnread(bytes, start, end);
-    this.nowMs = clock.monotonicMs();
     super.receive(bytes, view, start, end);
     if (this.#isOutOfTime) this.#readInTurn();
   }

@@ -49,6 +49,7 @@ export abstract class CoreCall implements Call {
   readonly metadata: Metadata;
   readonly certificate: Uint8Array | undefined;
   readonly origin: Call["origin"];
+  readonly budget: BudgetShare;
   readonly deadlineMs: number;
   readonly startMs: number;
   readonly part: RequestPart | undefined;
@@ -68,6 +69,7 @@ export abstract class CoreCall implements Call {
     this.metadata = lane.metadata;
     this.certificate = lane.certificate;
     this.origin = lane.origin;
+    this.budget = lane.share;
     this.deadlineMs = deadlineMs;
     this.startMs = lane.nowMs;
     this.part = lane.partOf(id);
@@ -79,10 +81,6 @@ export abstract class CoreCall implements Call {
 
   get peer(): string {
     return this.lane.peer;
-  }
-
-  get budget(): BudgetShare {
-    return this.lane.share;
   }
 
   onCancel(listener: (cause: RpcError) => void): void {

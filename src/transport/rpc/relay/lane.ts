@@ -1,9 +1,17 @@
 import type { BudgetShare } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { BufferPool } from "../../../base/memory/buffer_pool.ts";
+import { copyBytes } from "../../../base/memory/native_bytes.ts";
 import { ByteQueue } from "./byte_queue.ts";
 import { RELAY_BACKLOG_SIZE_MIN } from "./limits.ts";
 import { type Link, NO_ROOM, type Sender } from "./link.ts";
 import { RECORD_HEAD_SIZE } from "./records.ts";
+
+/**
+ * A busy core thread keeps most requests for a moment, so their buffers are reused. Those of responses are not, since a
+ * client's budget is charged for their whole size.
+ */
+const requestBuffers = new BufferPool();
 
 /**
  * One end of a lane, the channel that carries one client connection's records between two threads. Records arrive in
@@ -25,7 +33,7 @@ export abstract class Lane implements Sender {
     this.link = link;
     this.id = id;
     this.share = share;
-    const requests = new ByteQueue(share, RELAY_BACKLOG_SIZE_MIN);
+    const requests = new ByteQueue(share, RELAY_BACKLOG_SIZE_MIN, requestBuffers);
     const responses = new ByteQueue(share);
     this.unsent = thread === "front" ? requests : responses;
     this.unread = thread === "front" ? responses : requests;
@@ -80,7 +88,7 @@ export abstract class Lane implements Sender {
   protected keepUnread(bytes: Uint8Array, start: number, end: number): void {
     if (start === end || this.isClosed) return;
     const at = this.unread.claim(end - start);
-    this.unread.bytes.set(bytes.subarray(start, end), at);
+    copyBytes(bytes, start, end, this.unread.bytes, at);
   }
 
   protected takeUnread(): void {

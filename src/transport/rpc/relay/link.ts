@@ -26,6 +26,7 @@ const FRAME_HEAD_SIZE = 8;
  * A ring with less free space counts as full. The first frame of a lane, its client's address, always fits this size.
  */
 const FRAME_SIZE_MIN = 128;
+const SLEEPS_AT = 1;
 const NO_LANE = -1;
 export const NO_ROOM = -1;
 
@@ -35,7 +36,10 @@ export interface LinkEnd {
   readonly output: SharedArrayBuffer;
   /** The memory of the `PieceBuffers`. */
   readonly pieces: SharedArrayBuffer;
-  /** Wake-up counters. Each thread waits on its own, which the other thread increments when there is work. */
+  /**
+   * Wake-up counters. Each thread waits on its own, which the other thread increments when there is work. The cell
+   * SLEEPS_AT holds the counter's value with which its thread last began to wait.
+   */
   readonly ownBell: Int32Array;
   readonly otherBell: Int32Array;
 }
@@ -192,8 +196,8 @@ export class Link {
 
   #wakeOther(): void {
     const { end: { otherBell }, waker } = this.#parts;
-    Atomics.add(otherBell, 0, 1);
-    waker.wake(otherBell);
+    // A thread sleeps only while its counter has the value that it has recorded, so only the next increment wakes it.
+    if (Atomics.add(otherBell, 0, 1) === Atomics.load(otherBell, SLEEPS_AT)) waker.wake(otherBell);
   }
 
   readonly #onWake = (): void => {
@@ -210,6 +214,7 @@ export class Link {
       at = end;
     }
     if (this.#waiting.size > 0) this.#flushLater();
+    Atomics.store(ownBell, SLEEPS_AT, heard);
     waker.wait(ownBell, heard, this.#onWake);
   };
 }

@@ -172,6 +172,24 @@ test("a relay cancels its calls without the front's help, and takes no more once
   expect([core.callCount, canceledCount, budget.accountCount]).toEqual([2, 2, 0]);
 });
 
+test("a thread is woken once, however many batches arrive before it runs", async () => {
+  const wakeUps: (() => void)[] = [];
+  const waker = wakerBy((wake) => void wakeUps.push(wake));
+  let wakeCount = 0;
+  let callCount = 0;
+  const counting = { ...waker, wake: (cell: Int32Array) => (wakeCount++, waker.wake(cell)) };
+  const { peer, clock } = serveThroughRing([unary(() => void callCount++)], { waker: counting });
+  for (let round = 1; round <= 2; round++) {
+    for (let batch = 0; batch < 3; batch++) {
+      peer.call(PATH, "x");
+      await clock.settle();
+    }
+    wakeUps.pop()!();
+    await clock.settle();
+    expect([wakeCount, callCount]).toEqual([round, 3 * round]);
+  }
+});
+
 test("a request that is incomplete because the relay holds its client back has not stalled", async () => {
   const { peer, clock, server: { budget } } = serveThroughRing([unary(() => {})], { waker: wakerBy(() => {}) });
   peer.data(peer.open(PATH), message(pattern(50_000)).subarray(0, 1000));
