@@ -15,6 +15,7 @@ import {
   TXN_TURN_SIZE_MAX,
   txnCost,
 } from "../../state/apply/mod.ts";
+import type { RpcError } from "../../transport/rpc/call/mod.ts";
 import {
   countDepth,
   decodeDeleteRangeRequest,
@@ -51,6 +52,9 @@ export const PUT: Write<PutRequest> = {
     resultSize: request.prevKv ? facade.resultSizes.ofRecords(caller, request.key) : undefined,
     subject: request,
     objection: apiErrorOf(objectionToPut(request)),
+    skipsSpaceWait: false,
+    isMaintenance: false,
+    readOnlyTxn: undefined,
   }),
 };
 
@@ -67,6 +71,10 @@ export const DELETE_RANGE: Write<DeleteRangeRequest> = {
       cost: 0,
       resultSize: request.prevKv ? facade.resultSizes.ofRecords(caller, request.key, request.rangeEnd) : 0,
       subject: request,
+      objection: undefined,
+      skipsSpaceWait: false,
+      isMaintenance: false,
+      readOnlyTxn: undefined,
     };
   },
 };
@@ -90,11 +98,11 @@ export const TXN: Write<TxnBeginning, TxnPlan | undefined, TxnContext> = {
   },
   admitTenants: (plan, { facade, call, caller }) => plan && facade.namespaces.admitTxn(caller, call, plan),
   assess({ txn, isWhole }, context) {
-    if (isWhole && !isReadOnly(txn)) return runThrough(assessTxn(txn, context));
+    if (isWhole && !isReadOnly(txn)) return assessShortTxn(txn, false, context);
     // Copy the request, because the transport may reuse its buffer while a read-only transaction waits for the leader,
     // or while a long transaction waits for the scheduler.
     const own = { ...context, bytes: context.bytes.slice() };
-    if (isWhole) return runThrough(assessTxn(decodeTxnRequest(own.bytes), own));
+    if (isWhole) return assessShortTxn(decodeTxnRequest(own.bytes), true, own);
     return own.bytes.length <= TXN_TURN_SIZE_MAX ? runThrough(assessLongTxn(own)) : assessLongTxn(own);
   },
 };
@@ -112,32 +120,50 @@ function* assessLongTxn(context: TxnContext): Steps<Demand<TxnPlan | undefined>>
     const isValid = error instanceof DepthError && (yield* countDepth(context.bytes)) <= TXN_DEPTH_VALID_MAX;
     throw isValid ? ApiError.TOO_MANY_OPERATIONS : decodingError(error);
   }
-  return yield* assessTxn(txn, context);
+  return yield* assessTxnInSteps(txn, context);
 }
 
-function* assessTxn(
-  txn: TxnRequest,
-  { facade, call, caller, bytes, limits }: TxnContext,
-): Steps<Demand<TxnPlan | undefined>> {
-  const { namespaces } = facade;
+/** Assesses a transaction that fits one step. It does the same as `assessTxnInSteps`, with fewer generators. */
+function assessShortTxn(txn: TxnRequest, isRead: boolean, context: TxnContext): Demand<TxnPlan | undefined> {
+  const { facade: { namespaces, resultSizes }, caller, limits } = context;
+  const objection = apiErrorOf(runThrough(objectionToTxn(txn, limits.txnOperationsMax)));
+  const recordsSize = objection !== undefined || isRead ? 0 : resultSizes.ofShortTxn(caller, txn);
+  const plan = namespaces.mustPlan(txn) ? runThrough(namespaces.planTxn(caller, txn)) : undefined;
+  return demandOf(txn, isRead, context, objection, recordsSize, plan);
+}
+
+function* assessTxnInSteps(txn: TxnRequest, context: TxnContext): Steps<Demand<TxnPlan | undefined>> {
+  const { facade: { namespaces, resultSizes }, caller, limits } = context;
+  const isRead = isReadOnly(txn);
   const objection = apiErrorOf(yield* objectionToTxn(txn, limits.txnOperationsMax));
+  const recordsSize = objection !== undefined || isRead ? 0 : yield* resultSizes.ofTxn(caller, txn);
+  const plan = namespaces.mustPlan(txn) ? yield* namespaces.planTxn(caller, txn) : undefined;
+  return demandOf(txn, isRead, context, objection, recordsSize, plan);
+}
+
+/** `recordsSize` is the memory for the records in the result of a valid transaction that writes. */
+function demandOf(
+  txn: TxnRequest,
+  isRead: boolean,
+  { facade, call, caller, bytes }: TxnContext,
+  objection: RpcError | undefined,
+  recordsSize: number,
+  plan: TxnPlan | undefined,
+): Demand<TxnPlan | undefined> {
   const isValid = objection === undefined;
   if (isValid) facade.compactionDenials.noteTxn(caller, txn);
   const cost = txnCost(txn);
   const count = operationCount(txn);
-  const isRead = isReadOnly(txn);
-  const resultSize = !isValid ? 0 : isRead ? TXN_OPERATION_COST * count : yield* facade.resultSizes.ofTxn(caller, txn);
-  const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, txn, cost > 0) : undefined;
   return {
     operation: RaftOperation.TXN,
     bytes: isValid && !isRead && txnHasEmptyEnd(txn) ? withoutEmptyFields(TxnRequestSchema, bytes) : bytes,
     operationCount: count,
     cost,
-    resultSize,
+    resultSize: isValid && isRead ? TXN_OPERATION_COST * count : recordsSize,
     subject: plan,
     objection,
     skipsSpaceWait: !isValid,
-    isMaintenance: cost > 0 && namespaces.permissions.isMaintenance(caller, call),
+    isMaintenance: cost > 0 && facade.namespaces.permissions.isMaintenance(caller, call),
     readOnlyTxn: isRead ? txn : undefined,
   };
 }

@@ -44,7 +44,12 @@ export class ResultSizes {
     return job.count === 0 ? 0 : ROW_SIZE * Math.min(job.count, rowsMax) + RESPONSE_COPY_SIZE_MAX;
   }
 
-  /** Estimates the memory for the larger branch of a transaction. */
+  /** Estimates the memory for the larger branch of a transaction that fits one step. */
+  ofShortTxn(caller: Caller, { success, failure }: TxnRequest): number {
+    return Math.max(this.#ofBranch(caller, success), this.#ofBranch(caller, failure));
+  }
+
+  /** Like `ofShortTxn`, for a transaction of any length. */
   *ofTxn(caller: Caller, { success, failure }: TxnRequest): Steps<number> {
     let largest = 0;
     for (let branch = 0; branch < 2; branch++) {
@@ -60,8 +65,16 @@ export class ResultSizes {
     return largest;
   }
 
-  #ofOperation(caller: Caller, operation: Exclude<RequestOp, { readonly kind: "txn" }>): number {
+  #ofBranch(caller: Caller, operations: readonly RequestOp[]): number {
+    let size = 0;
+    for (let i = 0; i < operations.length; i++) size += this.#ofOperation(caller, operations[i]);
+    return size;
+  }
+
+  #ofOperation(caller: Caller, operation: RequestOp): number {
     switch (operation.kind) {
+      case "txn":
+        return this.ofShortTxn(caller, operation.txn);
       case "range": {
         const { key, rangeEnd, countOnly } = operation.range;
         return countOnly ? 0 : this.ofRecords(caller, key, rangeEnd, rowsMaxOf(operation.range));

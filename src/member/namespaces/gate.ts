@@ -25,7 +25,14 @@ import { Shares } from "./shares.ts";
 import { type Growth, NO_GROWTH, Tenant } from "./tenant.ts";
 import { TenantWatchers } from "./tenant_watchers.ts";
 import type { WatchStream } from "../../state/watch/mod.ts";
-import { asTransaction, deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
+import {
+  asTransaction,
+  deletesDefinitions,
+  growthOfPut,
+  isDefinitionKey,
+  putsDefinition,
+  TxnPlan,
+} from "./txn_plan.ts";
 
 export interface NamespaceGateParts extends DirectoryParts {
   readonly clock: Clock;
@@ -256,20 +263,19 @@ export class NamespaceGate {
   }
 
   /** Whether `planTxn` is needed for a transaction. */
-  mustPlan(hasPuts: boolean): boolean {
-    return this.directory.stored.size > 0 || this.#isUsed || (hasPuts && this.#keyspace.auth.isEnabled);
+  mustPlan(txn: TxnRequest): boolean {
+    return this.directory.stored.size > 0 || this.#isUsed || (this.#keyspace.auth.isEnabled && putsDefinition(txn));
   }
 
   /** Finds what a transaction may do to each tenant. It reserves nothing, so the steps may be abandoned. */
-  *planTxn(caller: Caller, txn: TxnRequest, hasPuts: boolean): Steps<TxnPlan> {
+  *planTxn(caller: Caller, txn: TxnRequest): Steps<TxnPlan> {
+    const hasPuts = txnCost(txn) > 0;
     const keyspace = this.#keyspace;
     const accessRevision = keyspace.auth.revision;
     const plan = new TxnPlan(this.directory, (kind, key, end) => this.permissions.may(caller, kind, key, end), hasPuts);
     yield* plan.read(txn);
     // Plan again if permissions changed between steps. A new grant would otherwise let the transaction pass uncounted.
-    return plan.isPermitted || accessRevision === keyspace.auth.revision
-      ? plan
-      : yield* this.planTxn(caller, txn, hasPuts);
+    return plan.isPermitted || accessRevision === keyspace.auth.revision ? plan : yield* this.planTxn(caller, txn);
   }
 
   /**
@@ -288,7 +294,7 @@ export class NamespaceGate {
     // The limits apply only to the calls of clients.
     if (this.directory.namespaces.length === 0 || !("budget" in call)) return undefined;
     const txn = asTransaction(operation, body);
-    const plan = runThrough(this.planTxn(caller, txn, txnCost(txn) > 0));
+    const plan = runThrough(this.planTxn(caller, txn));
     return this.#admitPlan(caller, call as WaitingCall, plan, true);
   }
 

@@ -65,6 +65,16 @@ export function isDefinitionKey(key: Uint8Array): boolean {
   return startsWith(key, DEFINITIONS_PREFIX);
 }
 
+/** Whether any branch of a transaction puts a namespace definition. */
+export function putsDefinition({ success, failure }: TxnRequest): boolean {
+  return success.some(isPutOfDefinition) || failure.some(isPutOfDefinition);
+}
+
+function isPutOfDefinition(operation: RequestOp): boolean {
+  if (operation.kind === "txn") return putsDefinition(operation.txn);
+  return operation.kind === "put" && isDefinitionKey(operation.put.key);
+}
+
 /** Whether a delete may remove namespace definitions. It cannot while none are stored. */
 export function deletesDefinitions(directory: Directory, { key, rangeEnd }: DeleteRangeRequest): boolean {
   return directory.stored.size > 0 && reachesInto(key, rangeEnd, DEFINITIONS_PREFIX);

@@ -173,6 +173,19 @@ test("a user can neither change definitions, nor observe or use up another names
   expect(await put("/a/2", 10, await logIn(member, "root"))).toBe(over("10 bytes"));
 });
 
+test("a user cannot write the first definition in any branch of a short or long transaction", async () => {
+  const member = await TestMember.start();
+  await enableAccess(member, { wide: ["rw \0-"] });
+  const wide = await logIn(member, "wide");
+  const definition = putOp("__keelson/namespaces/new", 30);
+  const reads = nested(Array(50).fill({ request: { case: "requestRange", value: { key: bytes("k") } } }));
+  for (const operations of [[definition], [nested([], [definition])], [...Array(20).fill(reads), definition]]) {
+    expect(await member.errorOf(KV.method.txn, { success: operations }, wide)).toBe(DENIED);
+    expect(await member.errorOf(KV.method.txn, { failure: operations }, wide)).toBe(DENIED);
+  }
+  expect(await member.errorOf(KV.method.txn, { success: [putOp("__keelson/other", 30)] }, wide)).toBe(OK);
+});
+
 test("an invalid write leaves its namespace's quota free", async () => {
   const { member, put } = await withAcme({ keys: 1n });
   expect(await member.errorOf(KV.method.put, { ...entry("/a/1", 10), ignoreLease: true, lease: 1n })).toStartWith("3 ");
