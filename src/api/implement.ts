@@ -117,7 +117,7 @@ function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, ob
         kind,
         handle(call: UnaryCall, bytes, caller) {
           try {
-            (handle as Handlers["unary"])(read(bytes), { ...parts, call, caller, bytes });
+            (handle as Handlers["unary"])(read(bytes), parts, call, caller, bytes);
           } catch (reason) {
             refuse(call, reason);
           }

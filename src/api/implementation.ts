@@ -109,7 +109,8 @@ export interface EncodedMethod<Kind extends DescMethod["methodKind"], Parts, Req
 export type OnRequest<Request> = (listener: (request: Request, bytes: Uint8Array) => void) => void;
 
 export interface EncodedHandlers<Request, Parts> {
-  unary: (request: Request, context: Parts & CallContext<UnaryCall>) => void;
+  /** It gets its context as arguments, since merging `parts` into an object takes 5% of a get's time on its thread. */
+  unary: (request: Request, parts: Parts, call: UnaryCall, caller: Caller, bytes: Uint8Array) => void;
   server_streaming: (request: Request, context: Parts & CallContext<StreamCall>) => void | Promise<void>;
   bidi_streaming: (onRequest: OnRequest<Request>, context: Parts & CallContext<StreamCall>) => void;
   client_streaming: never;
@@ -117,7 +118,7 @@ export interface EncodedHandlers<Request, Parts> {
 
 /**
  * Defines a method that works on bytes, for cases where message objects or promises would be measurably slower. Its
- * handler sends encoded responses through `context.call`. A unary request and `context.bytes` are views of the
+ * handler sends encoded responses through its call. A unary request and its `bytes` are views of the
  * transport's buffer, which is reused once the handler returns.
  */
 export function encoded<Request, Kind extends DescMethod["methodKind"], Parts>(

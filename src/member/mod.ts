@@ -102,7 +102,18 @@ export {
   type Standing,
   USERS_RECORD_ROLE,
 } from "./provisioning/mod.ts";
-export { ANONYMOUS, type Caller, clientNameOf, isNameless, ReplaceableCaller, usersOf } from "./common/mod.ts";
+export {
+  ANONYMOUS,
+  type Caller,
+  type CallOptions,
+  clientNameOf,
+  isNameless,
+  optionsOf,
+  ReplaceableCaller,
+  shownToken,
+  tokenOf,
+  usersOf,
+} from "./common/mod.ts";
 export {
   type CredentialEnd,
   type CredentialUse,
@@ -115,10 +126,8 @@ export {
   type ReadError,
   revisionsAt,
   type RevisionTime,
-  shownToken,
   type StateFacade,
   type TimedStretch,
-  tokenOf,
 } from "./facade/mod.ts";
 export { InspectionError, type KeyHead, type SpaceUse } from "./inspection/mod.ts";
 export {

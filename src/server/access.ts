@@ -116,6 +116,8 @@ function optionsOf(parts: readonly string[]): ReadonlyMap<string, string> {
 function certificateUser(field: Config["authCertUsername"]): (certificate: Uint8Array) => string | undefined {
   const known = new WeakMap<Uint8Array, string | undefined>();
   return (certificate) => {
+    const name = known.get(certificate);
+    if (name !== undefined) return name;
     if (!known.has(certificate)) known.set(certificate, nameIn(readCertificate(certificate), field));
     return known.get(certificate);
   };

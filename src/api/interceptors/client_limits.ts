@@ -22,6 +22,9 @@ export function withClientLimits(
   const guests = new GuestLimits(clock);
   return methods.map((method): ServiceMethod => {
     if (method.isExemptFromLimits && method.access === "open") return method;
+    const next = method.handle;
+    const isStream = method.kind !== "unary";
+    const isExempt = method.isExemptFromLimits === true;
     const admit = (call: Call, caller: Caller, share: BudgetShare, charge?: Charge): void => {
       // If one client request makes several internal calls, only the first is checked. Otherwise the first could use
       // up the allowance that the second needs, and under load no such request would complete.
@@ -48,17 +51,23 @@ export function withClientLimits(
       }
     };
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
-      const share = shareOf(method, call, caller, tokens);
+      const share = shareOf(call, caller, tokens, isStream, isExempt);
       if (share?.chargesCalls) return handleCharged(call, request, caller, share);
       if (share !== undefined) admit(call, caller, share);
-      return method.handle(call, request, caller);
+      return next(call, request, caller);
     };
     return { ...method, handle };
   });
 }
 
 /** Returns the share that pays for a call, or undefined if no limit applies to the call. */
-function shareOf(method: ServiceMethod, call: Call, caller: Caller, tokens: RenewedTokens): BudgetShare | undefined {
+function shareOf(
+  call: Call,
+  caller: Caller,
+  tokens: RenewedTokens,
+  isStream: boolean,
+  isExempt: boolean,
+): BudgetShare | undefined {
   const { budget, part } = call;
   // Calls that originate in this process have no budget share.
   if (!(budget instanceof BudgetShare)) return undefined;
@@ -69,11 +78,10 @@ function shareOf(method: ServiceMethod, call: Call, caller: Caller, tokens: Rene
   // A login counts as a user's call, so that guests cannot use up the capacity that logins need.
   budget.noteUserCall();
   const { credential } = caller;
-  const isStream = method.kind !== "unary";
   if (caller.proof === "jwt" && credential !== budget.credential) tokens.note(call, credential);
   // The calls that renew a key's TTL over `/kv` are never refused, so they are not counted either. Otherwise they could
   // use up the request rate that all clients share.
-  if (method.isExemptFromLimits || part?.isRenewal) return undefined;
+  if (isExempt || part?.isRenewal) return undefined;
   if (credential === undefined || (credential === budget.credential && !isStream)) return budget;
   const name = clientNameOf(caller);
   return name === "" ? budget : budget.shareOfUser(name, credential, isStream);

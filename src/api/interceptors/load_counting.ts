@@ -48,6 +48,7 @@ export function withLoadCounting(methods: readonly ServiceMethod[], meter: LoadM
         method.handle(new CountedRenewals(call as StreamCall, meter, caller), request, caller);
       return { ...method, handle };
     }
+    const next = method.handle;
     const isRange = method.path === RANGE_PATH;
     const isLogin = method.path === LOGIN_PATH;
     const isResultStream = RESULT_STREAM_PATHS.includes(method.path);
@@ -67,10 +68,10 @@ export function withLoadCounting(methods: readonly ServiceMethod[], meter: LoadM
     };
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
       const { window } = meter;
-      if (window === undefined) return method.handle(call, request, caller);
+      if (window === undefined) return next(call, request, caller);
       const isLarge = isResultStream || request.length >= LARGE_REQUEST_SIZE || (isRange && mayBeList(request));
       const weight = (isLarge ? window.largeCalls : window.smallCalls).next();
-      return weight === 0 ? method.handle(call, request, caller) : handleCounted(call, request, caller, weight);
+      return weight === 0 ? next(call, request, caller) : handleCounted(call, request, caller, weight);
     };
     return { ...method, handle };
   });

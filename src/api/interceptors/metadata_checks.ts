@@ -1,5 +1,4 @@
-import { bytesFromLatin1, EMPTY_BYTES } from "../../base/bytes.ts";
-import { strictText } from "../../base/text/strict_utf8.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import {
   type Call,
   Code,
@@ -9,7 +8,7 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
-import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.ts";
+import { ANONYMOUS, type Caller, type CallOptions, type Member, optionsOf } from "../../member/mod.ts";
 import { AFTER_LOGOUT, ApiError, fromApply, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { endedByOutage, OpenStreams } from "./open_streams.ts";
@@ -28,30 +27,34 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
   return methods.map((method): Method => {
     const { path, mayBlock } = method;
     const checkCaller = checkIdentified.bind(undefined, method, member);
+    const checks = checksOf(method);
     if (method.kind === "unary") {
+      const next = method.handle;
       const handle = (call: UnaryCall, request: Uint8Array) => {
         checkServing(method, request, member);
-        checkMetadata(method, call, member, metrics.unaryCalls);
-        const caller = callerOf(method, call, member);
+        const options = optionsOf(call.metadata);
+        checkOptions(checks, options, member, metrics.unaryCalls);
+        const caller = callerOf(checks, call, options, member);
         const handled = caller instanceof Promise
           ? handleLater(method, call, request.slice(), caller)
-          : method.handle(call, request, caller);
+          : next(call, request, caller);
         // Keep the token valid while the call is open. Gets and puts, whose handlers return no promise, do not need
         // this, because they end within the request timeout.
-        if (handled !== undefined && caller !== ANONYMOUS) logins.addUse(call, { token: tokenOf(call) });
+        if (handled !== undefined && caller !== ANONYMOUS) logins.addUse(call, { token: options.token });
         return handled;
       };
       return { kind: method.kind, path, mayBlock, checkCaller, handle };
     }
     const handle = (call: StreamCall, request: Uint8Array = EMPTY_BYTES) => {
       checkServing(method, request, member);
-      checkMetadata(method, call, member, metrics.streamCalls);
+      const options = optionsOf(call.metadata);
+      checkOptions(checks, options, member, metrics.streamCalls);
       streams.add(call);
-      logins.addUse(call, { token: tokenOf(call), end: (certainty) => call.abort(AFTER_LOGOUT[certainty]) });
-      if ((method.needsLeader || optionsOf(call.metadata).wantsLeader) && method.withoutLeader !== "stream_continues") {
+      logins.addUse(call, { token: options.token, end: (certainty) => call.abort(AFTER_LOGOUT[certainty]) });
+      if ((method.needsLeader || options.wantsLeader) && method.withoutLeader !== "stream_continues") {
         needingLeader.add(call);
       }
-      const caller = callerOf(method, call, member);
+      const caller = callerOf(checks, call, options, member);
       if (!(caller instanceof Promise)) return method.handle(call, request, caller);
       if (method.kind === "server_streaming") return handleLater(method, call, request.slice(), caller);
       return handleUnread(method, call, caller);
@@ -59,6 +62,28 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
     const restated = method.restate ? restating(method.restate, handle) : handle;
     return { kind: method.kind, path, checkCaller, handle: restated };
   });
+}
+
+/**
+ * The parts of a method's declaration that every call needs. Declarations have dozens of different layouts, so reading
+ * one of their fields takes a search by name.
+ */
+interface MethodChecks {
+  readonly isOpen: boolean;
+  readonly servesGuests: boolean;
+  readonly servesSetup: boolean;
+  readonly needsLeader: boolean;
+  readonly waitsForElection: boolean;
+}
+
+function checksOf(method: ServiceMethod): MethodChecks {
+  return {
+    isOpen: method.access === "open",
+    servesGuests: method.servesGuests === true,
+    servesSetup: method.servesSetup === true,
+    needsLeader: method.needsLeader === true,
+    waitsForElection: method.withoutLeader === "waits_for_election",
+  };
 }
 
 type StreamHandler = (call: StreamCall, request?: Uint8Array) => void | Promise<void>;
@@ -74,15 +99,12 @@ function restating(restate: (refusal: RpcError) => RpcError, handle: StreamHandl
 }
 
 /** Identifies the user who makes the call. Rejects with an RpcError if the call's token cannot be checked. */
-function callerOf(
-  { access, servesGuests, servesSetup }: ServiceMethod,
-  call: Call,
-  member: Member,
-): Caller | Promise<Caller> {
+function callerOf(checks: MethodChecks, call: Call, options: CallOptions, member: Member): Caller | Promise<Caller> {
+  if (checks.isOpen) return ANONYMOUS;
   // The calls that renew a key's TTL over `/kv` are exempt from limits, so they get no guest access. A guest could
   // otherwise use them to read without limit.
-  const use = servesGuests && !call.part?.isRenewal ? "reader" : servesSetup ? "setup" : "other";
-  const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call, use);
+  const use = checks.servesGuests && !call.part?.isRenewal ? "reader" : checks.servesSetup ? "setup" : "other";
+  const caller = member.facade.callerOf(call, use, options);
   if (!(caller instanceof Promise)) return caller;
   return caller.then((found) => typeof found === "string" ? Promise.reject(fromLogin(found)) : found);
 }
@@ -130,46 +152,17 @@ async function handleUnread(
 
 /** Refuses the call if this member is impaired. A call that timed out instead would make no client fail over. */
 function checkServing(method: ServiceMethod, request: Uint8Array, member: Member): void {
-  for (const { servesOnly, error } of member.impairments.active) {
+  const { active } = member.impairments;
+  if (active.length === 0) return;
+  for (const { servesOnly, error } of active) {
     const serves = servesOnly === undefined || method[servesOnly];
     if (serves !== true && !serves?.(request)) throw ApiError[error];
   }
 }
 
-function checkMetadata(method: ServiceMethod, call: Call, member: Member, counts: VersionCounts): void {
-  const { version, isVersionValid, wantsLeader } = optionsOf(call.metadata);
-  if (!isVersionValid) throw ApiError.INVALID_CLIENT_API_VERSION;
-  counts.add(version);
-  if (!wantsLeader && !method.needsLeader) return;
-  const waits = method.withoutLeader === "waits_for_election";
-  if (waits ? member.leadership.isLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
-}
-
-/** The options that etcd's clients send in the metadata of a call. */
-interface CallOptions {
-  readonly metadata: Metadata;
-  readonly version: string | undefined;
-  readonly isVersionValid: boolean;
-  readonly wantsLeader: boolean;
-}
-
-/**
- * Caches the options of the last call. Calls with equal headers share one Metadata object and arrive in batches.
- * Reading the options for each call would take 3% of a get's time.
- */
-let lastOptions: CallOptions | undefined;
-
-function optionsOf(metadata: Metadata): CallOptions {
-  if (lastOptions?.metadata === metadata) return lastOptions;
-  const version = metadata.get("client-api-version");
-  const isVersionValid = version === undefined || isUtf8(version);
-  return lastOptions = { metadata, version, isVersionValid, wantsLeader: metadata.get("hasleader") === "true" };
-}
-
-/** Metadata arrives as one UTF-16 unit per byte. */
-function isUtf8(latin1Text: string): boolean {
-  for (let i = 0; i < latin1Text.length; i++) {
-    if (latin1Text.charCodeAt(i) >= 0x80) return strictText(bytesFromLatin1(latin1Text)) !== undefined;
-  }
-  return true;
+function checkOptions(checks: MethodChecks, options: CallOptions, member: Member, counts: VersionCounts): void {
+  if (!options.isVersionValid) throw ApiError.INVALID_CLIENT_API_VERSION;
+  counts.add(options.version);
+  if (!options.wantsLeader && !checks.needsLeader) return;
+  if (checks.waitsForElection ? member.leadership.isLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
 }

@@ -30,8 +30,9 @@ export function withSlowCallWarning(methods: readonly Method[], options: SlowCal
   return methods.map((method) => {
     if (method.kind !== "unary") return method;
     const keepHead = options.slowCalls.heads.keeperOf(method.path);
+    const next = method.handle;
     const handle = (call: UnaryCall, request: Uint8Array) =>
-      method.handle(new TimedCall(call, request.length, keepHead?.(request), options), request);
+      next(new TimedCall(call, request.length, keepHead?.(request), options), request);
     return { ...method, handle };
   });
 }

@@ -5,8 +5,9 @@
 import { PAGE_METADATA, PAGE_SIZE_MAX } from "../../base/range_request.ts";
 import { clampInt64 } from "../../base/varint.ts";
 import { CompactionResponseSchema, KV } from "../../gen/etcdserverpb/kv_pb.ts";
+import type { Caller, StateFacade } from "../../member/mod.ts";
 import { type FoundRange, isReadOnly } from "../../state/apply/mod.ts";
-import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
+import type { Call, UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { decodeRangeRequest, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import type { AuditedKey } from "../declaration.ts";
 import { type ApiError, fromRead, fromRefusal } from "../errors.ts";
@@ -33,9 +34,8 @@ export const kvService = implement(KV, setUp, {
     effect: "read",
     audit: ({ key, rangeEnd }) => ({ keys: [{ use: "read", key, rangeEnd }] }),
     onLearner: ({ serializable }) => serializable,
-    handle(request, context) {
-      const { facade, call, caller } = context;
-      const refusal = checkRange(request) ?? admitRead(request, context);
+    handle(request, { facade }, call, caller) {
+      const refusal = checkRange(request) ?? admitRead(request, facade, call, caller);
       if (refusal !== undefined) return fail(call, refusal);
       if (request.limit > 1 && call.metadata.get(PAGE_METADATA) === "true") request.sizeMax = PAGE_SIZE_MAX;
       facade.range(caller, call, request, (found, held) => {
@@ -50,9 +50,8 @@ export const kvService = implement(KV, setUp, {
     servesGuests: true,
     effect: "read",
     audit: ({ key, rangeEnd }) => ({ keys: [{ use: "read", key, rangeEnd }] }),
-    handle(request, context) {
-      const { facade, call, caller, limits } = context;
-      const refusal = checkRangeStream(request) ?? admitRead(request, context);
+    handle(request, { facade, call, caller, limits }) {
+      const refusal = checkRangeStream(request) ?? admitRead(request, facade, call, caller);
       if (refusal !== undefined) return fail(call, refusal);
       new RangeStream(facade, caller, call, request, limits.requestSizeMax).next();
     },
@@ -61,20 +60,23 @@ export const kvService = implement(KV, setUp, {
     access: "request",
     effect: "write",
     audit: ({ key }) => ({ keys: [{ use: "put", key }] }),
-    handle: (request, context) => prepareWrite(PUT, request, context, EXECUTE),
+    handle: (request, { facade }, call, caller, bytes) =>
+      prepareWrite(PUT, request, { facade, call, caller, bytes }, EXECUTE),
   }),
   deleteRange: encoded(DELETE_RANGE.decode, {
     access: "request",
     effect: "write",
     audit: ({ key, rangeEnd }) => ({ keys: [{ use: "delete", key, rangeEnd }] }),
-    handle: (request, context) => prepareWrite(DELETE_RANGE, request, context, EXECUTE),
+    handle: (request, { facade }, call, caller, bytes) =>
+      prepareWrite(DELETE_RANGE, request, { facade, call, caller, bytes }, EXECUTE),
   }),
   txn: encoded(TXN.decode, {
     access: "request",
     servesGuests: true,
     effect: ({ txn, isWhole }) => isWhole && isReadOnly(txn) ? "read" : "write",
     audit: ({ txn }) => ({ keys: keysOf(txn) }),
-    handle: (request, context) => prepareWrite(TXN, request, context, EXECUTE),
+    handle: (request, { facade, limits }, call, caller, bytes) =>
+      prepareWrite(TXN, request, { facade, call, caller, bytes, limits }, EXECUTE),
   }),
   compact: {
     access: "admin",
@@ -89,7 +91,12 @@ export const kvService = implement(KV, setUp, {
 });
 
 /** Counts a read against the rate limit of its tenant. Returns the refusal, if any. */
-function admitRead({ key, rangeEnd }: RangeRequest, { facade, call, caller }: WriteContext): ApiError | undefined {
+function admitRead(
+  { key, rangeEnd }: RangeRequest,
+  facade: StateFacade,
+  call: Call,
+  caller: Caller,
+): ApiError | undefined {
   const refusal = facade.namespaces.admitRead(caller, call, key, rangeEnd);
   return refusal && fromRefusal(refusal);
 }

@@ -35,6 +35,10 @@ const GRANT: Write<LeaseGrantRequest, bigint> = {
       cost: LEASE_COST,
       resultSize: undefined,
       subject: ID,
+      objection: undefined,
+      skipsSpaceWait: false,
+      isMaintenance: false,
+      readOnlyTxn: undefined,
     };
   },
 };
@@ -74,7 +78,7 @@ export const leaseService = implement(Lease, setUp, {
     access: "user",
     effect: "read",
     audit: aboutLease,
-    handle(request, { facade, call, caller }) {
+    handle(request, { facade }, call, caller) {
       facade.leases[request.keys ? "findStatus" : "findTime"](request.ID, (status, error) => {
         if (error !== undefined) fail(call, fromMember(error));
         else replyWithTimeToLive({ facade, call, caller }, request, status);
@@ -84,7 +88,7 @@ export const leaseService = implement(Lease, setUp, {
   leaseLeases: encoded(decoderOf(LeaseLeasesRequestSchema), {
     access: "request",
     effect: "read",
-    handle: (_, { facade, call, caller }) => replyWithLeases({ facade, call, caller }),
+    handle: (_, { facade }, call, caller) => replyWithLeases({ facade, call, caller }),
   }),
 });
 

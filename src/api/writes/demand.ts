@@ -23,7 +23,10 @@ export interface Write<Request, Subject = Request, Context extends WriteContext 
   readonly admitTenants: (subject: Subject, context: Context) => AdmittedWrite | NamespaceRefusal | undefined;
 }
 
-/** The resources that one request needs, and the proposal that it becomes. */
+/**
+ * The resources that one request needs, and the proposal that it becomes. No field is optional, because reading a
+ * missing one takes a search by name.
+ */
 export interface Demand<Subject = unknown> {
   /** A `RaftOperation`, and the request as it will stand in the WAL. */
   readonly operation: number;
@@ -37,13 +40,13 @@ export interface Demand<Subject = unknown> {
   /** What `Write.admitTenants` needs to know of the request. */
   readonly subject: Subject;
   /** Why the request is invalid. As in etcd, an exceeded quota is reported first. */
-  readonly objection?: RpcError;
+  readonly objection: RpcError | undefined;
   /** The request is refused at once if the quota has no space, without waiting for a compaction. */
-  readonly skipsSpaceWait?: boolean;
+  readonly skipsSpaceWait: boolean;
   /** A repair by root, which may exceed the quota. */
-  readonly isMaintenance?: boolean;
+  readonly isMaintenance: boolean;
   /**
    * Set for a read-only transaction, which runs without a WAL entry. It is decoded from a copy of the request's bytes.
    */
-  readonly readOnlyTxn?: TxnRequest;
+  readonly readOnlyTxn: TxnRequest | undefined;
 }

@@ -78,7 +78,7 @@ export function replicate<Response extends DescMessage>(
   bytes: Uint8Array,
   schema: Response,
 ): PendingResponse<MessageInitShape<Response>> {
-  const demand = { operation, bytes, operationCount: 1 };
+  const demand = { operation, bytes, operationCount: 1, isMaintenance: false };
   return responseOf(schema, (onResult) => propose(context, demand, onResult));
 }
 

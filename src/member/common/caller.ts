@@ -108,7 +108,13 @@ export function* repeatWhileOutdated<T>(
 export type Proof = "none" | "guest" | "simple token" | "jwt" | "oidc" | "certificate";
 
 /** The caller where none is needed: while authentication is disabled, and in methods that are open to all. */
-export const ANONYMOUS: Caller = { proof: "none", credential: undefined, identify: () => NO_USER };
+export const ANONYMOUS: Caller = {
+  proof: "none",
+  credential: undefined,
+  refusal: undefined,
+  isConfined: false,
+  identify: () => NO_USER,
+};
 
 /** The caller of a stream, which may become known or be replaced while the stream is open. */
 export class ReplaceableCaller implements Caller {

@@ -9,7 +9,7 @@
  *
  * Read: options, memory_limits, impairments, replica, request_ids, member_error, proposals/ (proposal,
  * pending_proposals, caller_waits, access_change_pause), pending_reads, applied_waits, jobs (shared_work), turn_clock,
- * entry_timeline, caller, lease_time, limits, replayed_state (passed_over, conf_state), statistics (measured_disk,
+ * entry_timeline, caller, call_options, lease_time, limits, replayed_state (passed_over, conf_state), statistics (measured_disk,
  * database_sizes, process_statistics), progress_log; assemble.
  */
 
@@ -33,6 +33,7 @@ export {
   usersOf,
   type WaitingCall,
 } from "./caller.ts";
+export { type CallOptions, optionsOf, shownToken, tokenOf } from "./call_options.ts";
 export { alarmRequest } from "./alarm_request.ts";
 export * from "./memory_limits.ts";
 export { confStateOf } from "./conf_state.ts";

@@ -1,11 +1,12 @@
 import { type AuthError, NO_USER, type Requester, ROOT } from "../../state/auth/mod.ts";
-import { type Call, PROXY_METADATA } from "../../transport/rpc/call/mod.ts";
+import type { Call } from "../../transport/rpc/call/mod.ts";
 import type { Incarnation } from "../../cluster/membership/mod.ts";
 import { type Person, ProviderUnavailableError, type TokenClaims } from "../../io/tokens.ts";
 import {
   type AccessOptions,
   ANONYMOUS,
   type Caller,
+  type CallOptions,
   type Common,
   type MemberError,
   type Patience,
@@ -58,12 +59,11 @@ export class Callers {
     };
   }
 
-  /** Identifies a caller. Returns a promise if verification has to wait. */
-  callerOf(call: Credentials, use: GuestUse): Caller | Promise<Caller | CallerError> {
-    if (!this.#parts.replica.keyspace.auth.isEnabled) return this.#whileDisabled(call, use);
-    const shown = shownToken(call);
-    if (shown === undefined) return this.#certified(call) ?? this.#guests[use];
-    const token = withoutScheme(shown);
+  /** Identifies a caller. `options` are those of the call's metadata. Returns a promise if verification has to wait. */
+  callerOf(call: Credentials, use: GuestUse, options: CallOptions): Caller | Promise<Caller | CallerError> {
+    if (!this.#parts.replica.keyspace.auth.isEnabled) return this.#whileDisabled(call, use, options);
+    const { shownToken, token } = options;
+    if (shownToken === undefined) return this.#certified(call, options) ?? this.#guests[use];
     if (!this.#isSimple(token)) return this.#signed(token, call);
     // Fast path: a token that is known to be valid needs only this one lookup.
     if (this.#parts.tokens.userOf(token) !== undefined) return new SimpleTokenCaller(this.#parts, token);
@@ -71,23 +71,22 @@ export class Callers {
   }
 
   /** While authentication is disabled, any token but a setup token proves nothing, and is ignored as in etcd. */
-  #whileDisabled(call: Credentials, use: GuestUse): Caller {
+  #whileDisabled(call: Credentials, use: GuestUse, options: CallOptions): Caller {
     const { access, replica } = this.#parts;
     if (!confinesCallers(access, replica.keyspace.auth, replica.membership)) {
-      return tokenOf(call) === "" ? ANONYMOUS : this.#ignored;
+      return options.token === "" ? ANONYMOUS : this.#ignored;
     }
-    if (use === "setup" && this.#setupTokens.isValid(tokenOf(call))) return ANONYMOUS;
-    const certified = this.#certified(call);
+    if (use === "setup" && this.#setupTokens.isValid(options.token)) return ANONYMOUS;
+    const certified = this.#certified(call, options);
     return certified?.credential === ROOT || certified?.refusal !== undefined ? certified : this.#guests[use];
   }
 
   /** Identifies a caller by its certificate, unless a gateway or proxy presents its own certificate for all clients. */
-  #certified({ metadata, certificate }: Credentials): Caller | undefined {
-    if (certificate === undefined) return undefined;
-    if (metadata.get(GATEWAY_SIGN) !== undefined) return undefined;
+  #certified({ certificate }: Credentials, { isFromGateway, isFromProxy }: CallOptions): Caller | undefined {
+    if (certificate === undefined || isFromGateway) return undefined;
     const { certificateUser, guestRole } = this.#parts.access;
     const username = certificateUser?.(certificate);
-    if (username && metadata.get(PROXY_METADATA) === undefined) return new CertifiedCaller(this.#parts, username);
+    if (username && !isFromProxy) return new CertifiedCaller(this.#parts, username);
     if (username === undefined || guestRole !== undefined) return undefined;
     // The certificate is a proxy's, or has an empty name. As in etcd, the caller gets "permission denied", which health
     // checks that read a key treat as success.
@@ -168,25 +167,6 @@ export class Callers {
   }
 }
 
-/** Returns a call's token without the "Bearer" scheme, or "" if there is none. */
-export function tokenOf(call: Pick<Call, "metadata">): string {
-  return withoutScheme(shownToken(call) ?? "");
-}
-
-/** Returns a call's token exactly as it was sent. */
-export function shownToken({ metadata }: Pick<Call, "metadata">): string | undefined {
-  return metadata.get("token") ?? metadata.get("authorization");
-}
-
-/** Strips "Bearer " in any letter case (RFC 9110, section 11.1). The test for a space spares most tokens the regex. */
-function withoutScheme(shown: string): string {
-  return shown[BEARER.length - 1] === " " && ANY_BEARER.test(shown) ? shown.slice(BEARER.length).trimStart() : shown;
-}
-
-/** The header in which grpc-gateway forwards `Accept`. etcd also recognizes gateway calls by it. */
-const GATEWAY_SIGN = "grpcgateway-accept";
-const BEARER = "Bearer ";
-const ANY_BEARER = /^bearer /i;
 /** A JWT has three dot-separated parts, which a simple token never has. */
 const SIGNED_TOKEN = /^[^.]*\.[^.]*\.[^.]*$/;
 
@@ -209,6 +189,7 @@ function pinUser(parts: CallerParts, caller: Caller): Caller {
 
 class SimpleTokenCaller implements Caller {
   readonly credential: string;
+  readonly refusal: undefined = undefined;
   readonly #parts: CallerParts;
 
   constructor(parts: CallerParts, token: string) {
@@ -238,6 +219,7 @@ class SimpleTokenCaller implements Caller {
 
 class SignedTokenCaller implements Caller {
   readonly credential: TokenClaims | undefined;
+  readonly refusal: undefined = undefined;
   readonly #parts: CallerParts;
 
   constructor(parts: CallerParts, claims: TokenClaims | undefined) {
@@ -327,6 +309,7 @@ interface FoundUsers {
 class CertifiedCaller implements Caller {
   /** The user that the certificate names. */
   readonly credential: string;
+  readonly refusal: undefined = undefined;
   readonly #parts: CallerParts;
 
   constructor(parts: CallerParts, username: string) {
@@ -344,7 +327,7 @@ class CertifiedCaller implements Caller {
 
   identify(): Requester | AuthError {
     const { auth } = this.#parts.replica.keyspace;
-    if (auth.isEnabled) return { username: this.credential, authRevision: auth.revision };
+    if (auth.isEnabled) return auth.requesterOf(this.credential);
     return this.isConfined ? "permission_denied" : NO_USER;
   }
 }

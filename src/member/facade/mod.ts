@@ -10,7 +10,6 @@
  * cluster_times), state_facade; assemble.
  */
 
-export { shownToken, tokenOf } from "./callers.ts";
 export { bestRecords } from "./cluster_times.ts";
 export type { LoginError } from "./logins.ts";
 export type { CredentialEnd, CredentialUse, QueueAccess } from "./open_credentials.ts";

@@ -24,9 +24,11 @@ import type { Job } from "../../base/steps.ts";
 import {
   type Begin,
   type Caller,
+  type CallOptions,
   type Common,
   type MemberOptions,
   NO_DEADLINE,
+  optionsOf,
   type Patience,
   type Settle,
   SharedWork,
@@ -168,8 +170,12 @@ export class StateFacade {
   }
 
   /** Identifies the caller. Returns a promise if the credential needs asynchronous verification, which may fail. */
-  callerOf(call: Credentials, guest: GuestUse = "other"): Caller | Promise<Caller | CallerError> {
-    return this.#callers.callerOf(call, guest);
+  callerOf(
+    call: Credentials,
+    guest: GuestUse = "other",
+    options: CallOptions = optionsOf(call.metadata),
+  ): Caller | Promise<Caller | CallerError> {
+    return this.#callers.callerOf(call, guest, options);
   }
 
   /**

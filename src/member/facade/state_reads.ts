@@ -296,8 +296,9 @@ function* txnAccess(keyspace: Keyspace, caller: Caller, txn: TxnRequest): Steps<
   return typeof access === "object" ? yield* access : access;
 }
 
-/** Copies a request's keys, because the call's buffer is reused after this turn. */
+/** Replaces a request's keys with copies, because the call's buffer is reused after this turn. */
 function keep(request: RangeRequest): RangeRequest {
-  const { key, rangeEnd } = request;
-  return { ...request, key: key.slice(), rangeEnd: rangeEnd.length === 0 ? EMPTY_BYTES : rangeEnd.slice() };
+  request.key = request.key.slice();
+  request.rangeEnd = request.rangeEnd.length === 0 ? EMPTY_BYTES : request.rangeEnd.slice();
+  return request;
 }

@@ -1,9 +1,8 @@
 /** The permission checks that namespaces need. */
-import { MAINTENANCE_METADATA } from "../../base/namespace_limits.ts";
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, KeySpan, Requester } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import { type Caller, checkAdmin, isRestricted, permittedSpans, type WaitingCall } from "../common/mod.ts";
+import { type Caller, checkAdmin, isRestricted, optionsOf, permittedSpans, type WaitingCall } from "../common/mod.ts";
 
 export type AccessKind = "read" | "write";
 
@@ -35,8 +34,8 @@ export class Permissions {
   }
 
   /** Whether root has marked the call as a repair (MAINTENANCE_METADATA), which most namespace limits exempt. */
-  isMaintenance(caller: Caller, call: WaitingCall): boolean {
-    return call.metadata?.get(MAINTENANCE_METADATA) === "true" && this.checkAdmin(caller) === undefined;
+  isMaintenance(caller: Caller, { metadata }: WaitingCall): boolean {
+    return metadata !== undefined && optionsOf(metadata).wantsMaintenance && this.checkAdmin(caller) === undefined;
   }
 
   spansOf(caller: Caller, kind: AccessKind): readonly KeySpan[] {

@@ -201,12 +201,15 @@ export class AuthStore {
     return this.#users.has(name) && revokedRevision <= sinceRevision;
   }
 
-  /** Returns the requester for a user at the current auth revision. It is the same object until that changes. */
+  /**
+   * Returns the requester for a name at the current auth revision. For a user it is the same object until that revision
+   * changes. Other names are not kept, since certificates may bring any number of them.
+   */
   requesterOf(username: string): Requester {
     let requester = this.#requesters.get(username);
     if (requester === undefined) {
       requester = { username, authRevision: this.#revision };
-      this.#requesters.set(username, requester);
+      if (this.#users.has(username)) this.#requesters.set(username, requester);
     }
     return requester;
   }

@@ -64,6 +64,9 @@ export const PROXY_METADATA = "keelson-proxy";
 export interface Metadata {
   get(name: string): string | undefined;
   entries(): Iterable<readonly [name: string, value: string]>;
+  /** True if the values never change. The member then keeps what it has read from them in `attachment`. */
+  readonly isFixed?: boolean;
+  attachment?: unknown;
 }
 
 /**

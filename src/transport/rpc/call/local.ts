@@ -63,10 +63,7 @@ export interface LocalCallOptions {
 }
 
 const UNBOUNDED: MemoryBudget = { tryReserve: () => true, release() {} };
-export const NO_METADATA: Metadata = {
-  get: () => undefined,
-  entries: () => [],
-};
+export const NO_METADATA: Metadata = metadataFromPairs([]);
 
 /** Reads a whole message, waiting for its bytes if necessary, and closes it. */
 export async function gatherMessage(message: LocalMessage): Promise<Uint8Array> {
@@ -93,7 +90,7 @@ export function metadataFromPairs(pairs: Iterable<readonly [string, string]>): M
     list.push([lower, value]);
     if (!first.has(lower)) first.set(lower, value);
   }
-  return { get: (name) => first.get(name), entries: () => list };
+  return { get: (name) => first.get(name), entries: () => list, isFixed: true, attachment: undefined };
 }
 
 abstract class LocalCall implements Call {

@@ -44,6 +44,8 @@ export function resemblesGrpc(contentType: string | undefined): boolean {
 }
 
 export class RequestMetadata implements Metadata {
+  readonly isFixed: boolean = true;
+  attachment: unknown = undefined;
   readonly #fields: readonly HeaderField[];
 
   constructor(fields: readonly HeaderField[]) {
