@@ -47,3 +47,21 @@ export function beginJob(job: Job, submit: (job: Job) => void): void {
 export function runThrough<T>(steps: Steps<T>): T {
   for (let step = steps.next();; step = steps.next()) if (step.done === true) return step.value;
 }
+
+/**
+ * Work that nearly always ends at once, for which generators would cost more than the work itself. `advance` continues
+ * until the work is done, or returns the steps that have to run before it is called again.
+ */
+export interface Resumable {
+  advance(): Steps<void> | undefined;
+}
+
+/** Runs `work` to its end. `detour` is what its last `advance` has returned. */
+export function* resume(work: Resumable, detour: Steps<void> | undefined): Steps<void> {
+  for (let next = detour; next !== undefined; next = work.advance()) yield* next;
+}
+
+/** The detour of a `Resumable` that only lets other work run. */
+export function* pause(): Steps<void> {
+  yield;
+}

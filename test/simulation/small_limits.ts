@@ -12,6 +12,8 @@ import { type Change, ROOT, sourceOf, withChanges } from "./mutants/change.ts";
 
 const LIMITS: Readonly<Record<string, number>> = {
   JOB_STEP_BUDGET: 2,
+  // The smallest transactions still run straight through.
+  TXN_STEP_OPERATIONS: 10,
   RESPONSE_COPY_SIZE_MAX: 30,
   // Two small entries, so that a follower may acknowledge a part of what it lacks.
   RAFT_MESSAGE_SIZE_MAX: 100,

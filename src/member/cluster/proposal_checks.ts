@@ -73,15 +73,21 @@ export class ProposalChecks {
     const sound: Entry[] = [];
     for (const entry of entries) {
       try {
-        if (entry.type === EntryType.NORMAL) yield* checkProposal(this.#parts.membership, entry.data);
-        else if (entry.type === EntryType.CONF_CHANGE) checkConfChange(entry.data);
-        else throw new Error(`entries of type ${entry.type} are not proposed`);
+        const steps = this.#checkEntry(entry);
+        if (steps !== undefined) yield* steps;
         sound.push(entry);
       } catch (error) {
         this.#complain(from, error as Error);
       }
     }
     return sound;
+  }
+
+  #checkEntry({ type, data }: Entry): Steps<void> | undefined {
+    if (type === EntryType.NORMAL) return checkProposal(this.#parts.membership, data);
+    if (type !== EntryType.CONF_CHANGE) throw new Error(`entries of type ${type} are not proposed`);
+    checkConfChange(data);
+    return undefined;
   }
 
   #complain(from: bigint, error: Error): void {

@@ -44,6 +44,8 @@ interface Running {
 
 /** The clock is read only once per this many entries, because a reading costs as much as applying a small entry. */
 const ENTRIES_PER_CLOCK_READING = 32;
+/** It is also read once transactions have had this many operations, since one may have hundreds. */
+const TXN_OPERATIONS_PER_CLOCK_READING = 128;
 
 /** Applies committed entries to the state, one after the other. */
 export class ApplyQueue {
@@ -82,12 +84,17 @@ export class ApplyQueue {
 
   /** Applies what it can until `isTimeUp`. */
   run(isTimeUp: () => boolean): void {
+    const { applier } = this.#parts;
+    let checkedCount = applier.txnOperationCount;
     for (let count = 1; this.hasWork; count++) {
       if (this.#running !== undefined) {
         // Check the time after every multi-step entry, which may be as much work as hundreds of ordinary ones.
         if (!this.#continue(this.#running, isTimeUp) || isTimeUp()) return;
       } else this.#apply(this.#committed.take());
-      if (count % ENTRIES_PER_CLOCK_READING === 0 && isTimeUp()) return;
+      const operationCount = applier.txnOperationCount - checkedCount;
+      if (count % ENTRIES_PER_CLOCK_READING !== 0 && operationCount < TXN_OPERATIONS_PER_CLOCK_READING) continue;
+      if (isTimeUp()) return;
+      checkedCount = applier.txnOperationCount;
     }
   }
 

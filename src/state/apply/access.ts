@@ -11,10 +11,10 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { TXN_STEP_OPERATIONS } from "./limits.ts";
 import type { Keyspace } from "../keyspace/mod.ts";
-import { RaftOperation, type RequestOp, TxnDecoder, type TxnRequest } from "../../transport/wire/mod.ts";
+import { type Compare, RaftOperation, type RequestOp, TxnDecoder } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
-import { StepBudget } from "./outcome.ts";
 import { type EntryRequest, isAuthOperation, readRequest } from "./request.ts";
+import { type SingleOperation, TxnSearch } from "./txn_search.ts";
 
 // Compilation fails here for a new kind of operation, which would otherwise be allowed without any permission.
 true satisfies Handles<Record<RequestOp["kind"], unknown>, "range" | "put" | "delete" | "txn" | "none">;
@@ -29,7 +29,7 @@ type Access = AuthError | undefined;
 export function checkAccess(keyspace: Keyspace, request: EntryRequest, requester: Requester): Access | Steps<Access> {
   switch (request.kind) {
     case "txn":
-      return txnAccess(keyspace, requester, request.txn);
+      return new TxnAccess(keyspace, requester).search(request.txn);
     case "put":
     case "delete": {
       const leases: bigint[] = [];
@@ -72,7 +72,7 @@ export function isPermittedSoFar(access: Access | Steps<Access>): boolean {
 function operationAccess(
   auth: AuthStore,
   requester: Requester,
-  operation: Exclude<RequestOp, { readonly kind: "txn" }>,
+  operation: SingleOperation,
   leases: bigint[],
 ): Access {
   switch (operation.kind) {
@@ -94,35 +94,35 @@ function operationAccess(
   }
 }
 
-function* txnAccess(keyspace: Keyspace, requester: Requester, request: TxnRequest): Steps<Access> {
-  const leases: bigint[] = [];
-  const denied = yield* branchesAccess(keyspace.auth, requester, request, leases, new StepBudget());
-  return denied === undefined && leases.length > 0 ? yield* attachmentAccess(keyspace, requester, leases) : denied;
-}
-
 /** Checks the comparisons and both branches of a transaction, whichever branch will be executed. */
-function* branchesAccess(
-  auth: AuthStore,
-  requester: Requester,
-  request: TxnRequest,
-  leases: bigint[],
-  pace: StepBudget,
-): Steps<Access> {
-  for (const comparison of request.compare) {
-    const denied = auth.checkRead(requester, comparison.key, comparison.rangeEnd);
-    if (denied !== undefined) return denied;
-    if (pace.countOperation()) yield;
+class TxnAccess extends TxnSearch<AuthError> {
+  readonly #keyspace: Keyspace;
+  readonly #requester: Requester;
+  readonly #leases: bigint[] = [];
+
+  constructor(keyspace: Keyspace, requester: Requester) {
+    super();
+    this.#keyspace = keyspace;
+    this.#requester = requester;
   }
-  for (const branch of [request.success, request.failure]) {
-    for (const operation of branch) {
-      const denied = operation.kind === "txn"
-        ? yield* branchesAccess(auth, requester, operation.txn, leases, pace)
-        : operationAccess(auth, requester, operation, leases);
-      if (denied !== undefined) return denied;
-      if (pace.countOperation()) yield;
-    }
+
+  protected inTxn(): Access {
+    return undefined;
   }
-  return undefined;
+
+  protected inComparison(comparison: Compare): Access {
+    const { auth } = this.#keyspace;
+    const requester = this.#requester;
+    return auth.checkRead(requester, comparison.key, comparison.rangeEnd);
+  }
+
+  protected inOperation(operation: SingleOperation): Access {
+    return operationAccess(this.#keyspace.auth, this.#requester, operation, this.#leases);
+  }
+
+  protected conclude(): undefined | Steps<Access> {
+    return this.#leases.length > 0 ? attachmentAccess(this.#keyspace, this.#requester, this.#leases) : undefined;
+  }
 }
 
 function* attachmentAccess(keyspace: Keyspace, requester: Requester, leases: readonly bigint[]): Steps<Access> {

@@ -25,7 +25,7 @@ import {
 import { checkAccess } from "./access.ts";
 import type { AuthOperation, TokenListener } from "./auth.ts";
 import type { ClusterOperation } from "./cluster.ts";
-import { putCost, txnCost } from "./cost.ts";
+import { operationCount, putCost, txnCost } from "./cost.ts";
 import { gate } from "./gates.ts";
 import { deleteSteps, putIn } from "./operations.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -63,6 +63,8 @@ export interface ApplyContext {
 
 /** Executes the operations of committed entries on one keyspace and the membership, in log order. */
 export class Applier {
+  /** The comparisons and operations of all transactions so far, as a measure of the work that they took. */
+  txnOperationCount = 0;
   readonly #keyspace: Keyspace;
   readonly #membership: Membership;
   readonly #tokens: TokenListener | undefined;
@@ -89,6 +91,7 @@ export class Applier {
 
   #perform(request: EntryRequest | undefined, context: ApplyContext): Outcome | Steps<Outcome> {
     if (request === undefined) return failed("invalid_request");
+    if (request.kind === "txn") this.txnOperationCount += operationCount(request.txn);
     const error = gate(this.#keyspace.alarms, request);
     if (error !== undefined) return failed(error);
     if (!this.#keyspace.auth.isEnabled) return this.#execute(request, context);
@@ -178,11 +181,16 @@ export class Applier {
     return outcome;
   }
 
-  *#txn(request: TxnRequest, context: ApplyContext): Steps<Outcome> {
+  #txn(request: TxnRequest, context: ApplyContext): Outcome | Steps<Outcome> {
     const hasRoom = this.#keyspace.quota.hasRoomFor(txnCost(request));
-    // If the quota is exceeded, the client gets an error, so no response is built.
-    const outcome = yield* applyTxn(this.#keyspace, request, hasRoom ? context.reservation : undefined);
-    return hasRoom || outcome.error !== undefined ? outcome : withoutSpace(outcome);
+    return hasRoom ? applyTxn(this.#keyspace, request, context.reservation) : this.#txnWithoutSpace(request);
+  }
+
+  /** The client gets an error, so no response is built. */
+  *#txnWithoutSpace(request: TxnRequest): Steps<Outcome> {
+    const result = applyTxn(this.#keyspace, request, undefined);
+    const outcome = "next" in result ? yield* result : result;
+    return outcome.error === undefined ? withoutSpace(outcome) : outcome;
   }
 
   *#deleteRange(request: DeleteRangeRequest, { reservation }: ApplyContext): Steps<Outcome> {

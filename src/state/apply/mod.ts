@@ -15,8 +15,8 @@
  * 5. Every entry has an outcome, and a malformed or invalid request changes nothing. So neither a client nor another
  *    member can permanently stop a member with an entry.
  *
- * Read: limits, outcome, message, request, cost, gates, access, operations, values, txn_writes, txn, response,
- * login_fields, auth, cluster, applier, validation, old_requests.
+ * Read: limits, outcome, message, request, cost, gates, txn_search, access, operations, values, txn_writes, txn (txn_path,
+ * txn_compare, txn_execution), response, login_fields, auth, cluster, applier, validation, old_requests.
  *
  * A WAL with v2 requests is accepted if etcd 3.6 would accept it. (etcd 3.7 crashes on all v2 requests except those for
  * member attributes and the cluster version.) A WAL with a plain-text password, from etcd before 3.5, is refused.
@@ -30,6 +30,7 @@ export {
   objectionToPut,
   objectionToRange,
   objectionToTxn,
+  validateTxn,
 } from "./validation.ts";
 export { estimateApplyMs, operationCount, putCost, txnCost } from "./cost.ts";
 export { type AppliedConfChange, applyConfChange, publisherOf, readConfChange } from "./cluster.ts";

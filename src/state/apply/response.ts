@@ -13,11 +13,9 @@ import {
   TxnResponseField,
 } from "../../gen/fields/etcdserverpb.ts";
 import { RESPONSE_COPY_SIZE_MAX } from "./limits.ts";
-import type { Reservation } from "../../transport/admission/mod.ts";
 import { DeferredCopy, type RangeJob, RECORD_FULL, type Store } from "../mvcc/mod.ts";
 import type { PartSource } from "../../transport/wire/mod.ts";
-import type { Steps } from "../../base/steps.ts";
-import { type BodyPart, StepBudget } from "./outcome.ts";
+import type { BodyPart, StepBudget } from "./outcome.ts";
 
 // Compilation fails here if a response gets a new field. That field must be encoded, and also counted in the sizes at
 // the end of this file.
@@ -51,22 +49,25 @@ export interface FoundRange extends PartSource {
 /** The part of FoundRange that is needed to copy a small result at once. */
 export type SmallRange = Pick<FoundRange, "headerRevision" | "size" | "more" | "count" | "copyAll" | "close">;
 
+/** The result of a nested transaction. Those of its operations follow it, and are counted in `size` as they do. */
+interface NestedResult {
+  readonly kind: "txn";
+  readonly succeeded: boolean;
+  readonly parent: NestedResult | undefined;
+  size: number;
+}
+
 /** The result of one operation of a transaction; `size` is that of its encoded response. */
-export type OperationResult =
+type OperationResult =
   | { readonly kind: "range"; readonly revision: number; readonly job: RangeJob; readonly size: number }
   | { readonly kind: "put"; readonly revision: number; readonly prevKv: RangeJob | undefined; readonly size: number }
   | { readonly kind: "delete"; readonly revision: number; readonly deleted: DeletedResult; readonly size: number }
-  | { readonly kind: "txn"; readonly txn: TxnResult; readonly size: number };
+  | NestedResult;
 
 export interface DeletedResult {
   readonly deleted: number;
   /** The deleted records; undefined when not asked for. */
   readonly prevKvs: RangeJob | undefined;
-}
-
-export interface TxnResult {
-  readonly succeeded: boolean;
-  readonly operations: readonly OperationResult[];
 }
 
 const OPERATION_FIELD = {
@@ -76,23 +77,71 @@ const OPERATION_FIELD = {
   txn: ResponseOpField.responseTxn,
 } as const;
 
-/** Wraps a range job as the result of a transaction's operation. `revision` goes in the response's header. */
-export function rangeResult(job: RangeJob, revision: number): OperationResult {
-  return { kind: "range", revision, job, size: headerSize(revision) + rangeBodySize(job) };
-}
+/** Collects the results of a transaction's operations in order, and encodes them as a TxnResponse without its header. */
+export class TxnBody {
+  readonly #writer = new PartWriter();
+  readonly #results: OperationResult[] = [];
+  #hasBegun = false;
+  #nested: NestedResult | undefined = undefined;
+  #encodedCount = 0;
 
-/** `prevKv` is the finished read of the key's previous record, which has found one record or none. */
-export function putResult(revision: number, prevKv: RangeJob | undefined): OperationResult {
-  return { kind: "put", revision, prevKv, size: headerSize(revision) + (prevKv?.size ?? 0) };
-}
+  /** Begins the outermost transaction, or else a nested one. */
+  begin(succeeded: boolean): void {
+    if (!this.#hasBegun) this.#writer.succeeded(succeeded);
+    else {
+      // etcd leaves the header of a nested transaction empty, yet present.
+      this.#nested = { kind: "txn", succeeded, parent: this.#nested, size: headerSize(0) + (succeeded ? 2 : 0) };
+      this.#results.push(this.#nested);
+    }
+    this.#hasBegun = true;
+  }
 
-export function deleteResult(revision: number, deleted: DeletedResult): OperationResult {
-  return { kind: "delete", revision, deleted, size: headerSize(revision) + deletedSize(deleted) };
-}
+  end(): void {
+    const nested = this.#nested;
+    if (nested === undefined) return;
+    this.#nested = nested.parent;
+    this.#count(nested);
+  }
 
-export function nestedTxnResult(txn: TxnResult): OperationResult {
-  // etcd leaves the header of a nested transaction empty, yet present.
-  return { kind: "txn", txn, size: 2 + txnBodySize(txn) };
+  /** `revision` goes in the header of the operation's response. */
+  addRange(revision: number, job: RangeJob): void {
+    this.#add({ kind: "range", revision, job, size: headerSize(revision) + rangeBodySize(job) });
+  }
+
+  /** `prevKv` is the finished read of the key's previous record, which has found one record or none. */
+  addPut(revision: number, prevKv: RangeJob | undefined): void {
+    this.#add({ kind: "put", revision, prevKv, size: headerSize(revision) + (prevKv?.size ?? 0) });
+  }
+
+  addDelete(revision: number, deleted: DeletedResult): void {
+    this.#add({ kind: "delete", revision, deleted, size: headerSize(revision) + deletedSize(deleted) });
+  }
+
+  /** Encodes the results once all have been added. Returns false if `pace` ends the step before the last. */
+  encode(pace: StepBudget): boolean {
+    while (this.#encodedCount < this.#results.length) {
+      if (pace.countOperation()) return false;
+      const result = this.#results[this.#encodedCount++];
+      this.#writer.operation(result);
+      pace.spend(Math.min(result.size, RESPONSE_COPY_SIZE_MAX) >> 8);
+    }
+    return true;
+  }
+
+  finish(): BodyPart[] {
+    return this.#writer.finish();
+  }
+
+  #add(result: OperationResult): void {
+    this.#results.push(result);
+    this.#count(result);
+  }
+
+  #count(result: OperationResult): void {
+    if (this.#nested === undefined) return;
+    const size = operationSize(result);
+    this.#nested.size += 1 + varintSize(size) + size;
+  }
 }
 
 /** RangeResponse without its header. */
@@ -123,16 +172,6 @@ export function deletedBody(deleted: DeletedResult): BodyPart[] {
   const writer = new PartWriter();
   writer.deletedBody(deleted);
   return writer.finish();
-}
-
-/**
- * Encodes a TxnResponse without its header. Returns undefined if `reservation` has ended, which releases the records.
- * That can happen between any two steps.
- */
-export function* txnBody(txn: TxnResult, reservation: Reservation): Steps<BodyPart[] | undefined> {
-  if (reservation.isOver) return undefined;
-  const writer = new PartWriter();
-  return (yield* writer.txnBody(txn, reservation, new StepBudget())) ? writer.finish() : undefined;
 }
 
 /** PutResponse without its header. */
@@ -170,32 +209,22 @@ class PartWriter {
     if (deleted.prevKvs !== undefined) this.#records(deleted.prevKvs);
   }
 
-  /** Returns false if `reservation` ended before the body was complete. */
-  *txnBody(txn: TxnResult, reservation: Reservation, pace: StepBudget): Steps<boolean> {
-    this.#writer.boolField(TxnResponseField.succeeded, txn.succeeded);
-    for (const operation of txn.operations) {
-      const writer = this.#writer;
-      writer.tag(TxnResponseField.responses, WIRE_BYTES);
-      writer.varint(operationSize(operation));
-      writer.tag(OPERATION_FIELD[operation.kind], WIRE_BYTES);
-      writer.varint(operation.size);
-      if (operation.kind === "txn") {
-        this.#header(0);
-        if (!(yield* this.txnBody(operation.txn, reservation, pace))) return false;
-      } else this.#operation(operation);
-      pace.spend(Math.min(operation.size, RESPONSE_COPY_SIZE_MAX) >> 8);
-      if (!pace.countOperation()) continue;
-      yield;
-      if (reservation.isOver) return false;
-    }
-    return true;
+  succeeded(hasSucceeded: boolean): void {
+    this.#writer.boolField(TxnResponseField.succeeded, hasSucceeded);
   }
 
-  #operation(operation: Exclude<OperationResult, { readonly kind: "txn" }>): void {
-    this.#header(operation.revision);
-    if (operation.kind === "range") this.rangeBody(operation.job);
-    else if (operation.kind === "delete") this.deletedBody(operation.deleted);
-    else if (operation.prevKv !== undefined) this.#records(operation.prevKv);
+  /** Writes an element of a TxnResponse's `responses`. Of a nested transaction, it writes only the beginning. */
+  operation(result: OperationResult): void {
+    const writer = this.#writer;
+    writer.tag(TxnResponseField.responses, WIRE_BYTES);
+    writer.varint(operationSize(result));
+    writer.tag(OPERATION_FIELD[result.kind], WIRE_BYTES);
+    writer.varint(result.size);
+    this.#header(result.kind === "txn" ? 0 : result.revision);
+    if (result.kind === "txn") this.succeeded(result.succeeded);
+    else if (result.kind === "range") this.rangeBody(result.job);
+    else if (result.kind === "delete") this.deletedBody(result.deleted);
+    else if (result.prevKv !== undefined) this.#records(result.prevKv);
   }
 
   #header(revision: number): void {
@@ -244,13 +273,4 @@ function deletedSize({ deleted, prevKvs }: DeletedResult): number {
 /** Returns the size of a ResponseOp without its own tag and length. */
 function operationSize(operation: OperationResult): number {
   return 1 + varintSize(operation.size) + operation.size;
-}
-
-function txnBodySize(txn: TxnResult): number {
-  let size = txn.succeeded ? 2 : 0;
-  for (const operation of txn.operations) {
-    const inner = operationSize(operation);
-    size += 1 + varintSize(inner) + inner;
-  }
-  return size;
 }

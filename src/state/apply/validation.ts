@@ -17,6 +17,7 @@ import {
 import { ClusterMemberAttrSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
 import { Membership, parseUrls } from "../../cluster/membership/mod.ts";
 import {
+  type Compare,
   decodeRaftRequest,
   type DeleteRangeRequest,
   HEADER_FIELD,
@@ -26,13 +27,16 @@ import {
   type RequestOp,
   SortOrder,
   SortTarget,
+  TxnDecoder,
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
 import { decodeMessage } from "./message.ts";
 import { readConfChange } from "./cluster.ts";
 import type { Steps } from "../../base/steps.ts";
-import { StepBudget } from "./outcome.ts";
-import { decodeRequest, decodeTxn, type EntryRequest } from "./request.ts";
+import { TXN_STEP_OPERATIONS } from "./limits.ts";
+import type { StepBudget } from "./outcome.ts";
+import { decodeRequest, type EntryRequest } from "./request.ts";
+import { type SingleOperation, TxnSearch } from "./txn_search.ts";
 import { mayKeepDeletedKey, writesKeyTwice } from "./txn_writes.ts";
 
 /** Why a request does not enter the log, whatever the state is. */
@@ -67,12 +71,45 @@ export function objectionToDeleteRange(request: DeleteRangeRequest): Objection |
  * Validates a transaction before it is proposed, and returns the reason to reject it, if any. `operationsMax` is how
  * many comparisons or operations one of its lists may have, nested ones included.
  */
+export function validateTxn(
+  request: TxnRequest,
+  operationsMax: number,
+): Objection | undefined | Steps<Objection | undefined> {
+  return new TxnValidation(operationsMax).search(request);
+}
+
+/** `validateTxn` for a caller that runs in steps anyway. */
 export function* objectionToTxn(request: TxnRequest, operationsMax: number): Steps<Objection | undefined> {
-  const pace = new StepBudget();
-  const objection = yield* objectionToOperations(request, operationsMax, pace);
-  if (objection !== undefined) return objection;
-  const { success, failure } = request;
-  if (isAtMostOne(success) && isAtMostOne(failure)) return undefined;
+  const objection = validateTxn(request, operationsMax);
+  return typeof objection === "object" ? yield* objection : objection;
+}
+
+class TxnValidation extends TxnSearch<Objection> {
+  readonly #operationsMax: number;
+
+  constructor(operationsMax: number) {
+    super();
+    this.#operationsMax = operationsMax;
+  }
+
+  protected inTxn(count: number): Objection | undefined {
+    return count > this.#operationsMax ? "too_many_operations" : undefined;
+  }
+
+  protected inComparison({ key }: Compare): Objection | undefined {
+    return key.length === 0 ? "empty_key" : undefined;
+  }
+
+  protected inOperation(operation: SingleOperation): Objection | undefined {
+    return objectionToOperation(operation);
+  }
+
+  protected conclude(txn: TxnRequest): undefined | Steps<Objection | undefined> {
+    return isAtMostOne(txn.success) && isAtMostOne(txn.failure) ? undefined : objectionToWrites(txn, this.pace);
+  }
+}
+
+function* objectionToWrites({ success, failure }: TxnRequest, pace: StepBudget): Steps<Objection | undefined> {
   if ((yield* writesKeyTwice(success, pace)) || (yield* writesKeyTwice(failure, pace))) return "duplicate_key";
   const mayKeep = (yield* mayKeepDeletedKey(success, pace)) || (yield* mayKeepDeletedKey(failure, pace));
   return mayKeep ? "key_not_found" : undefined;
@@ -83,31 +120,7 @@ function isAtMostOne(operations: readonly RequestOp[]): boolean {
   return operations.length === 0 || (operations.length === 1 && operations[0].kind !== "txn");
 }
 
-/** A nested transaction's limit of operations is its parent's limit minus the length of the parent's longest list. */
-function* objectionToOperations(
-  request: TxnRequest,
-  operationsMax: number,
-  pace: StepBudget,
-): Steps<Objection | undefined> {
-  const count = Math.max(request.compare.length, request.success.length, request.failure.length);
-  if (count > operationsMax) return "too_many_operations";
-  for (const compare of request.compare) {
-    if (compare.key.length === 0) return "empty_key";
-    if (pace.countOperation()) yield;
-  }
-  for (const branch of [request.success, request.failure]) {
-    for (const operation of branch) {
-      const objection = operation.kind === "txn"
-        ? yield* objectionToOperations(operation.txn, operationsMax - count, pace)
-        : objectionToOperation(operation);
-      if (objection !== undefined) return objection;
-      if (pace.countOperation()) yield;
-    }
-  }
-  return undefined;
-}
-
-function objectionToOperation(operation: Exclude<RequestOp, { readonly kind: "txn" }>): Objection | undefined {
+function objectionToOperation(operation: SingleOperation): Objection | undefined {
   switch (operation.kind) {
     case "range":
       return objectionToRange(operation.range);
@@ -122,24 +135,46 @@ function objectionToOperation(operation: Exclude<RequestOp, { readonly kind: "tx
 
 // --- entries that other members pass on
 
-/** Throws if `data`, the content of a normal entry, is invalid. `membership` is not changed. */
-export function* checkProposal(membership: Membership, data: Uint8Array): Steps<void> {
+/**
+ * Throws if `data`, the content of a normal entry, is invalid. For a long transaction it returns steps, which may throw
+ * instead. `membership` is not changed.
+ */
+export function checkProposal(membership: Membership, data: Uint8Array): Steps<void> | undefined {
   // A new leader appends an empty entry, which etcd skips.
-  if (data.length === 0) return;
+  if (data.length === 0) return undefined;
   const { operation, body, member, sequence } = decodeRaftRequest(data);
   if (operation !== RaftOperation.V2) {
     if (countOperations(data) > 1) throw new Error("an entry with several operations");
     if (member === 0 && sequence === 0) throw new Error("a request without an id");
   }
-  const request = operation === RaftOperation.TXN
-    ? { kind: "txn" as const, txn: yield* decodeTxn(body) }
-    : decodeRequest(operation, body);
+  if (operation === RaftOperation.TXN) return checkTxn(body);
+  const request = decodeRequest(operation, body);
   if (request === undefined) throw new Error(`an operation that this version does not know (field ${operation})`);
-  // The limit on operations is a per-member setting, so it is not enforced for forwarded proposals.
-  const objection = request.kind === "txn" ? yield* objectionToTxn(request.txn, Infinity) : objectionToRequest(request);
-  if (objection !== undefined) throw new Error(`an invalid request (${objection})`);
+  throwIfObjected(objectionToRequest(request));
   if (request.kind === "cluster") dryRun(membership, request);
   checkAdministration(operation, body);
+  return undefined;
+}
+
+/** The limit on operations is a per-member setting, so it is not enforced for forwarded proposals. */
+function checkTxn(body: Uint8Array): Steps<void> | undefined {
+  const decoder = new TxnDecoder(body);
+  if (!decoder.step(TXN_STEP_OPERATIONS)) return checkLongTxn(decoder);
+  const objection = validateTxn(decoder.request, Infinity);
+  return typeof objection === "object" ? throwIfFound(objection) : throwIfObjected(objection);
+}
+
+function* checkLongTxn(decoder: TxnDecoder): Steps<void> {
+  do yield; while (!decoder.step(TXN_STEP_OPERATIONS));
+  yield* throwIfFound(objectionToTxn(decoder.request, Infinity));
+}
+
+function* throwIfFound(search: Steps<Objection | undefined>): Steps<void> {
+  throwIfObjected(yield* search);
+}
+
+function throwIfObjected(objection: Objection | undefined): undefined {
+  if (objection !== undefined) throw new Error(`an invalid request (${objection})`);
 }
 
 /** Throws if `data`, the content of an entry that changes the membership, is invalid. */
@@ -149,7 +184,7 @@ export function checkConfChange(data: Uint8Array): void {
   if (parseUrls(context.member.peerUrls).length === 0) throw new Error("a member without an address");
 }
 
-function objectionToRequest(request: Exclude<EntryRequest, { readonly kind: "txn" }>): Objection | undefined {
+function objectionToRequest(request: EntryRequest): Objection | undefined {
   switch (request.kind) {
     case "range":
     case "put":

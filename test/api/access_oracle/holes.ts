@@ -12,6 +12,7 @@ export interface Hole {
 }
 
 const APPLY = "src/state/apply/access.ts";
+const TXN_SEARCH = "src/state/apply/txn_search.ts";
 const LEASES = "src/member/facade/state_leases.ts";
 const READS = "src/member/facade/state_reads.ts";
 const STORE = "src/state/auth/store.ts";
@@ -34,10 +35,10 @@ export const HOLES: readonly Hole[] = [
     APPLY,
     "auth.checkRead(requester, operation.range.key, operation.range.rangeEnd)",
   ),
-  hole("nested transaction", APPLY, "yield* branchesAccess(auth, requester, operation.txn, leases, pace)"),
+  hole("nested transaction", TXN_SEARCH, "this.#enter(operation.txn)"),
   hole("comparison", APPLY, COMPARISON),
   hole("range of a comparison", APPLY, COMPARISON, "auth.checkRead(requester, comparison.key, EMPTY_BYTES)"),
-  hole("branch that does not run", APPLY, "[request.success, request.failure]", "[request.success]"),
+  hole("branch that does not run", TXN_SEARCH, "this.#visit(failure[at])"),
   hole("revocation", APPLY, "leaseAccess(keyspace, requester, request.id)"),
   hole("keys of a lease", APPLY, "check.call(auth, requester, key, EMPTY_BYTES)"),
 

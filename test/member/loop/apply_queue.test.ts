@@ -32,6 +32,7 @@ function queueOf(parts: Partial<ApplyQueueParts>, wal = { durableCommit: 0 }) {
   const committed = new CommittedEntries(wal);
   const all: Partial<ApplyQueueParts> = {
     driver: { committed, onApplied() {} },
+    applier: { txnOperationCount: 0 } as ApplyQueueParts["applier"],
     replica: { phase: "whole", advance() {} } as unknown as Replica,
     timeline: new EntryTimeline(systemClock, { startMs: 0 }),
     applyConfChange() {},

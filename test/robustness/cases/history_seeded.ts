@@ -37,7 +37,7 @@ const SEEDED: readonly (SeededFault & { readonly kind: string })[] = [
   },
   {
     name: "find-values-unequal",
-    file: "state/apply/txn.ts",
+    file: "state/apply/txn_compare.ts",
     before: "compareBytes(record.value(), compare.value)",
     after: "1",
     kind: "a key is not linearizable",
