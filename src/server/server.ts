@@ -16,7 +16,15 @@ import {
 import { sleep } from "../io/clock.ts";
 import { TaskGroup } from "../io/tasks.ts";
 import type { Method } from "../transport/rpc/call/mod.ts";
-import { memoryLimit, systemClock, systemCrypto, systemDisk, systemEntropy, systemNetwork } from "../io/system/mod.ts";
+import {
+  memoryLimit,
+  prefault,
+  systemClock,
+  systemCrypto,
+  systemDisk,
+  systemEntropy,
+  systemNetwork,
+} from "../io/system/mod.ts";
 import { type AccessOptions, type ClusterOrigin, Member, type ProcessStatistics } from "../member/mod.ts";
 import { Wal } from "../storage/wal/mod.ts";
 import { idText } from "../cluster/membership/mod.ts";
@@ -383,6 +391,7 @@ async function startMember(start: MemberStart): Promise<Member> {
     valueCacheSize,
     memoryLimit,
     logStage: start.stages?.log,
+    prefault: start.stages && prefault,
     threadsSize: start.threadsSize,
     processStatistics: statistics,
     processConditions: start.conditions,

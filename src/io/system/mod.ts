@@ -25,7 +25,7 @@ export { systemEntropy } from "./entropy.ts";
 export { endOnFault } from "./faults.ts";
 export { notifyInitDaemon } from "./init_daemon.ts";
 export { type Libc, loadLibc } from "./libc.ts";
-export { dropStartupCode, forbidCoreDumps, lockMemory, residentSize } from "./memory.ts";
+export { dropStartupCode, forbidCoreDumps, lockMemory, prefault, residentSize } from "./memory.ts";
 export { cpuLimit, memoryLimit, readOrEmpty, reservableSize, spareTaskCount } from "./process_limits.ts";
 export { inheritedDescriptors, inheritedOpenFilesLimit } from "./inherited/mod.ts";
 export { type Ending, type Inheritance, posixSpawn, type Started } from "./posix_spawn.ts";

@@ -108,6 +108,7 @@ export function newKeyspace(options: MemberOptions): Keyspace {
   return new Keyspace({
     electionTimeoutMs: options.electionTicks * options.tickMs,
     slabSize: options.slabSize,
+    prefault: options.prefault,
     revokeRetryMs: requestTimeoutMs(options),
     hashSeed: new DataView(options.entropy.fill(new Uint8Array(4)).buffer).getUint32(0),
     quotaBackendBytes: options.quotaBackendBytes,

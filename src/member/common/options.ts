@@ -203,6 +203,8 @@ export interface MemberOptions extends AccessOptions {
   readonly memoryLimit?: () => number;
   /** The thread that encodes and writes large appends to the WAL. Default: the member's own thread does. */
   readonly logStage?: Stage;
+  /** Prepares the store's next slab on another thread. It never rejects. Default: slabs are not prepared. */
+  readonly prefault?: (slab: Uint8Array) => Promise<void>;
   /** Bytes that the process's other threads may take. They come out of the value cache. Default: 0. */
   readonly threadsSize?: () => number;
   /** The size of the value cache, in bytes. Default: no limit, and only large outdated values are evicted. */

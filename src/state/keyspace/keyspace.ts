@@ -1,6 +1,6 @@
 import { AuthStore } from "../auth/mod.ts";
 import { Lessor } from "../lease/mod.ts";
-import { SlabPool, Store } from "../mvcc/mod.ts";
+import { type Prefault, SlabPool, Store } from "../mvcc/mod.ts";
 import { WatchHub } from "../watch/mod.ts";
 import { Alarms } from "./alarms.ts";
 import { Quota } from "./quota.ts";
@@ -21,6 +21,7 @@ export interface KeyspaceOptions {
   readonly quotaBackendBytes?: number;
   /** Bytes of one slab of the store. Default: SLAB_SIZE. */
   readonly slabSize?: number;
+  readonly prefault?: Prefault;
 }
 
 /**
@@ -36,7 +37,7 @@ export class Keyspace {
   quota: Quota;
 
   constructor(options: KeyspaceOptions) {
-    this.store = new Store(new SlabPool(options.slabSize));
+    this.store = new Store(new SlabPool(options.slabSize, options.prefault));
     this.lessor = new Lessor({
       minTtl: Math.ceil(1.5 * options.electionTimeoutMs / 1000),
       retryMs: options.revokeRetryMs,

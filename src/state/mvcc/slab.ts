@@ -37,22 +37,44 @@ export type Stream = 0 | 1 | 2 | 3;
 const PAGE_SIZE = 4096;
 const NO_SLAB = -1;
 
+/** Has another thread write to every page of a new slab, so that the page faults do not take this thread's time. */
+export type Prefault = (slab: Uint8Array) => Promise<void>;
+
+/** A store that has taken no more slabs than this may be idle, so none is prepared for it. */
+const UNPREPARED_SLAB_COUNT = 4;
+
 /** Empty slabs waiting to be used again; above SLAB_POOL_MAX they go back to the system. */
 export class SlabPool {
   /** Bytes of each slab. */
   readonly slabSize: number;
   readonly #free: Uint8Array[] = [];
+  readonly #prefault: Prefault | undefined;
+  #takenCount = 0;
+  #isPreparing = false;
 
-  constructor(slabSize: number = SLAB_SIZE) {
+  constructor(slabSize: number = SLAB_SIZE, prefault?: Prefault) {
     this.slabSize = slabSize;
+    this.#prefault = prefault;
   }
 
   get size(): number {
-    return this.#free.length * this.slabSize;
+    return (this.#free.length + Number(this.#isPreparing)) * this.slabSize;
   }
 
   take(): Uint8Array {
-    return this.#free.pop() ?? uninitializedBytes(this.slabSize);
+    const slab = this.#free.pop() ?? uninitializedBytes(this.slabSize);
+    if (++this.#takenCount > UNPREPARED_SLAB_COUNT && this.size === 0) void this.#prepare();
+    return slab;
+  }
+
+  /** Prepares the next slab. It enters the pool only once the other thread has finished with it. */
+  async #prepare(): Promise<void> {
+    if (this.#prefault === undefined) return;
+    const slab = uninitializedBytes(this.slabSize);
+    this.#isPreparing = true;
+    await this.#prefault(slab);
+    this.#isPreparing = false;
+    this.give(slab);
   }
 
   give(slab: Uint8Array): void {
