@@ -164,6 +164,8 @@ export class Wal {
   #cutOffset: number;
   /** The offset up to which zeros were written ahead in the last segment. See ZERO_AHEAD_SIZE. */
   #zeroedOffset = 0;
+  /** Whether the last write was too large to write zeros ahead. The next ones would probably overwrite any at once. */
+  #wasLastWriteLarge = false;
   #writtenSize = 0;
   /** The preallocated next segment, or the error of its allocation, which is handled when the segment is needed. */
   #next: Promise<File | DiskError>;
@@ -482,6 +484,7 @@ export class Wal {
 
   /** Moves the end of the log past `size` bytes that have become durable, and empties the buffer. */
   #onWritten(size: number): void {
+    this.#wasLastWriteLarge = size > ZERO_AHEAD_APPEND_SIZE_MAX;
     this.#writtenSize += size;
     this.#options.observer?.written(size);
     this.#offset += size;
@@ -491,7 +494,7 @@ export class Wal {
   /** How many zeros to write after the buffer. They never extend the segment. */
   #zeroAhead(entryCount: number): number {
     const { length } = this.#writer;
-    if (entryCount === 0 || length < ZERO_AHEAD_APPEND_SIZE_MIN) return 0;
+    if (entryCount === 0 || length < ZERO_AHEAD_APPEND_SIZE_MIN || this.#wasLastWriteLarge) return 0;
     const end = this.#offset + length;
     if (length > ZERO_AHEAD_APPEND_SIZE_MAX || end <= this.#zeroedOffset || end >= this.#segmentSize) return 0;
     this.#zeroedOffset = Math.min(end + ZERO_AHEAD_SIZE, this.#segmentSize);
