@@ -2,7 +2,15 @@
 
 import type { File } from "../../src/io/disk.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
-import { SharedStream, sharedStreamEnds, splice, type Stage, type StageMemory } from "../../src/io/stages/mod.ts";
+import {
+  Bell,
+  bellEnds,
+  SharedStream,
+  sharedStreamEnds,
+  splice,
+  type Stage,
+  type StageMemory,
+} from "../../src/io/stages/mod.ts";
 import { wakerBy } from "./relay.ts";
 
 const POISON = 0xdd;
@@ -42,14 +50,19 @@ export function simulatedStage({ later, isRunning = () => true, onJob }: Simulat
   };
 }
 
-/** Returns the core thread's end of a stream whose socket a stage has. */
-export function throughStage(socket: ByteStream, ringSize: number, later: Later): ByteStream {
-  const [stageEnd, end] = sharedStreamEnds(ringSize);
-  const common = { waker: wakerBy(later), remoteAddress: socket.remoteAddress };
-  const staged = new PoisonedStream({ ...common, end: stageEnd, onDestroyed() {} });
-  const own = new PoisonedStream({ ...common, end, onDestroyed: () => later(() => staged.onOtherClosed(undefined)) });
-  splice(socket, staged, (error) => later(() => own.onOtherClosed(error)));
-  return own;
+/** Returns a function that leaves a socket to a stage, and returns the core thread's end of its stream. */
+export function socketStage(later: Later): (socket: ByteStream, ringSize: number) => ByteStream {
+  const waker = wakerBy(later);
+  const [stageBell, bell] = bellEnds().map((end) => new Bell(end, waker));
+  return (socket, ringSize) => {
+    const { remoteAddress } = socket;
+    const [stageEnd, end] = sharedStreamEnds(ringSize);
+    const staged = new PoisonedStream({ end: stageEnd, bell: stageBell, remoteAddress, onDestroyed() {} });
+    const onDestroyed = (): void => later(() => staged.onOtherClosed(undefined));
+    const own = new PoisonedStream({ end, bell, remoteAddress, onDestroyed });
+    splice(socket, staged, (error) => later(() => own.onOtherClosed(error)));
+    return own;
+  };
 }
 
 class PoisonedStream extends SharedStream {

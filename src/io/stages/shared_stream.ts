@@ -2,39 +2,35 @@
 
 import { SharedRing, sharedRingMemory } from "../../base/memory/shared_ring.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../net.ts";
-import type { Waker } from "../threads.ts";
+import type { Bell } from "./bell.ts";
 
 /** A ring holds several batches of a busy leader. The system provides its pages on first use. */
 const STREAM_RING_SIZE = 1024 * 1024;
 /** The most bytes in one call of `onData`. The writer can use their space again after each such call. */
 const DELIVERED_SIZE_MAX = 256 * 1024;
 
-/** The cells of an end's signals. The other end increments the first to wake it, and sets the second in `end`. */
-const BELL = 0;
-const HAS_INPUT_ENDED = 1;
-const SIGNALS_SIZE = 64;
-
 /** The shared memory of one end of a stream. It can be sent to another thread. */
 export interface SharedStreamEnd {
   readonly input: SharedArrayBuffer;
   readonly output: SharedArrayBuffer;
-  readonly ownSignals: Int32Array;
-  readonly otherSignals: Int32Array;
+  /** One integer each, which the writer sets to 1 after its last byte. */
+  readonly hasInputEnded: Int32Array;
+  readonly hasOutputEnded: Int32Array;
 }
 
 export function sharedStreamEnds(ringSize: number = STREAM_RING_SIZE): [SharedStreamEnd, SharedStreamEnd] {
   const input = sharedRingMemory(ringSize);
   const output = sharedRingMemory(ringSize);
-  const [ownSignals, otherSignals] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(SIGNALS_SIZE)));
+  const [hasInputEnded, hasOutputEnded] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(4)));
   return [
-    { input, output, ownSignals, otherSignals },
-    { input: output, output: input, ownSignals: otherSignals, otherSignals: ownSignals },
+    { input, output, hasInputEnded, hasOutputEnded },
+    { input: output, output: input, hasInputEnded: hasOutputEnded, hasOutputEnded: hasInputEnded },
   ];
 }
 
 export interface SharedStreamParts {
   readonly end: SharedStreamEnd;
-  readonly waker: Waker;
+  readonly bell: Bell;
   readonly remoteAddress: string;
   readonly security?: StreamSecurity;
   /** Called once if this end is destroyed. The owner must then have `onOtherClosed` called at the other end. */
@@ -62,7 +58,7 @@ export class SharedStream implements ByteStream {
     this.#parts = parts;
     this.#input = new SharedRing(parts.end.input);
     this.#output = new SharedRing(parts.end.output);
-    parts.waker.wait(parts.end.ownSignals, 0, this.#onWake);
+    parts.bell.listeners.add(this.#onRing);
   }
 
   get isClosed(): boolean {
@@ -74,7 +70,7 @@ export class SharedStream implements ByteStream {
     this.#listener = listener;
     if (!isFirst) return;
     if (this.#isClosed) this.#tellClose();
-    else this.#wake(this.#parts.end.ownSignals);
+    else this.#parts.bell.ringOwn();
   }
 
   write(bytes: Uint8Array): boolean {
@@ -107,7 +103,7 @@ export class SharedStream implements ByteStream {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    this.#wake(this.#parts.end.ownSignals);
+    this.#parts.bell.ringOwn();
   }
 
   /** Closes this end because the other has closed. A listener that is reading first gets what the ring still holds. */
@@ -127,34 +123,23 @@ export class SharedStream implements ByteStream {
     const size = Math.min(output.room, rest.length);
     if (size > 0) {
       output.write(rest, size);
-      this.#wake(this.#parts.end.otherSignals);
+      this.#parts.bell.ringOther();
     }
     this.#rest = size === rest.length ? undefined : rest.subarray(size);
     return this.#rest === undefined;
   }
 
   #sendEnd(): void {
-    const { otherSignals } = this.#parts.end;
-    Atomics.store(otherSignals, HAS_INPUT_ENDED, 1);
-    this.#wake(otherSignals);
+    Atomics.store(this.#parts.end.hasOutputEnded, 0, 1);
+    this.#parts.bell.ringOther();
   }
 
-  #wake(signals: Int32Array): void {
-    Atomics.add(signals, BELL, 1);
-    this.#parts.waker.wake(signals);
-  }
-
-  readonly #onWake = (): void => {
-    if (this.#isClosed) return;
-    const { end: { ownSignals }, waker } = this.#parts;
-    // The bell is read before the rings. A later change rings it again, so the wait below cannot miss that change.
-    const heard = Atomics.load(ownSignals, BELL);
+  readonly #onRing = (): void => {
     if (this.#rest !== undefined && this.#writeRest()) {
       if (this.#isEnding) this.#sendEnd();
       this.#listener?.onDrain();
     }
     this.#deliver();
-    if (!this.#isClosed) waker.wait(ownSignals, heard, this.#onWake);
   };
 
   get #isReading(): boolean {
@@ -163,17 +148,16 @@ export class SharedStream implements ByteStream {
 
   /** Delivers what the ring holds now. Later bytes wait for the next wake-up, so a fast writer cannot keep the thread. */
   #deliver(): void {
-    const { ownSignals, otherSignals } = this.#parts.end;
     const input = this.#input;
     // The end is read before the ring, so that no byte can arrive after it.
-    const hasEnded = Atomics.load(ownSignals, HAS_INPUT_ENDED) === 1;
+    const hasEnded = Atomics.load(this.#parts.end.hasInputEnded, 0) === 1;
     let left = input.size - input.room;
     while (left > 0 && this.#isReading) {
       const bytes = input.peek(Math.min(left, DELIVERED_SIZE_MAX));
       this.#listener!.onData(bytes);
       input.release(bytes.length);
       left -= bytes.length;
-      if (input.takeRoomWish()) this.#wake(otherSignals);
+      if (input.takeRoomWish()) this.#parts.bell.ringOther();
     }
     if (!hasEnded || left > 0 || this.#hasToldEnd || !this.#isReading) return;
     this.#hasToldEnd = true;
@@ -183,8 +167,7 @@ export class SharedStream implements ByteStream {
   #close(): void {
     this.#isClosed = true;
     this.#rest = undefined;
-    // The pending wait would keep this stream and its rings in memory.
-    this.#wake(this.#parts.end.ownSignals);
+    this.#parts.bell.listeners.delete(this.#onRing);
     if (this.#listener !== undefined) this.#tellClose();
   }
 

@@ -9,7 +9,7 @@ import type {
   TlsServer,
   TlsSettings,
 } from "../../io/net.ts";
-import type { SharedStreamEnd } from "../../io/stages/mod.ts";
+import type { BellEnd, SharedStreamEnd } from "../../io/stages/mod.ts";
 import type { FileLoan } from "../../io/disk.ts";
 import type { SentError } from "./errors.ts";
 
@@ -17,6 +17,7 @@ import type { SentError } from "./errors.ts";
 export interface StageSetup {
   /** One number in shared memory, in which the thread keeps its CPU time. */
   readonly cpuSeconds: Float64Array;
+  readonly bell: BellEnd;
 }
 
 /** TLS settings without their verifier, which stays on the core thread. */

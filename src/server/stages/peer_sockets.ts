@@ -19,7 +19,7 @@ import {
   type TlsSettings,
 } from "../../io/net.ts";
 import { SharedStream } from "../../io/stages/mod.ts";
-import { systemClock, systemWaker } from "../../io/system/mod.ts";
+import { systemClock } from "../../io/system/mod.ts";
 import { receivedError, sentError } from "./errors.ts";
 import type { HandshakeReport, OpenedReport, SentTlsSettings, SocketReport } from "./messages.ts";
 import type { StageWorker } from "./stage_worker.ts";
@@ -143,7 +143,7 @@ export class PeerSockets {
     const { security } = connection;
     assert(security !== undefined, "a stage opens only a connection that the core thread has admitted");
     const onDestroyed = (): void => this.#worker.tell({ kind: "close", id });
-    connection.stream = new SharedStream({ end, waker: systemWaker, remoteAddress, security, onDestroyed });
+    connection.stream = new SharedStream({ end, bell: this.#worker.bell, remoteAddress, security, onDestroyed });
     connection.onOpened(connection.stream);
   }
 }

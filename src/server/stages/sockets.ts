@@ -1,16 +1,18 @@
 /** The sockets on a stage's thread. It runs their handshakes, and then passes their bytes to and from the core thread. */
 
 import type { ByteStream, ChainRequest, StreamSecurity, TlsServer, TlsSettings } from "../../io/net.ts";
-import { SharedStream, sharedStreamEnds, splice } from "../../io/stages/mod.ts";
-import { adoptConnection, systemNetwork, systemWaker } from "../../io/system/mod.ts";
+import { type Bell, SharedStream, sharedStreamEnds, splice } from "../../io/stages/mod.ts";
+import { adoptConnection, systemNetwork } from "../../io/system/mod.ts";
 import { receivedError, type SentError, sentError } from "./errors.ts";
-import type { AcceptOrder, DialOrder, SentTlsSettings, SocketOrder, SocketReport } from "./messages.ts";
+import type { AcceptOrder, DialOrder, SocketOrder, SocketReport } from "./messages.ts";
 
 export class Sockets {
+  readonly #bell: Bell;
   readonly #report: (report: SocketReport) => void;
   readonly #sockets = new Map<number, StagedSocket>();
 
-  constructor(report: (report: SocketReport) => void) {
+  constructor(bell: Bell, report: (report: SocketReport) => void) {
+    this.#bell = bell;
     this.#report = report;
   }
 
@@ -19,7 +21,7 @@ export class Sockets {
     // The connection may have closed while the order was on its way.
     if (order.kind === "verdict") return this.#sockets.get(id)?.onVerdict(order.refusal);
     if (order.kind === "close") return this.#sockets.get(id)?.close();
-    const socket = new StagedSocket(id, order.settings, (report) => {
+    const socket = new StagedSocket(order, this.#bell, (report) => {
       if (!this.#sockets.has(id)) return;
       if (report.kind === "closed") this.#sockets.delete(id);
       this.#report(report);
@@ -32,6 +34,7 @@ export class Sockets {
 
 class StagedSocket {
   readonly #id: number;
+  readonly #bell: Bell;
   readonly #settings: TlsSettings;
   readonly #report: (report: SocketReport) => void;
   /** The chain of the handshake that has just finished. `#admit` follows the verifier at once, and takes it along. */
@@ -39,8 +42,10 @@ class StagedSocket {
   #verdict: PromiseWithResolvers<void> | undefined = undefined;
   #shared: SharedStream | undefined = undefined;
 
-  constructor(id: number, { hasVerifier, ...settings }: SentTlsSettings, report: (report: SocketReport) => void) {
-    this.#id = id;
+  constructor(order: DialOrder | AcceptOrder, bell: Bell, report: (report: SocketReport) => void) {
+    const { hasVerifier, ...settings } = order.settings;
+    this.#id = order.id;
+    this.#bell = bell;
     this.#settings = { ...settings, verify: hasVerifier ? (chain) => void (this.#chain = chain) : undefined };
     this.#report = report;
   }
@@ -83,7 +88,7 @@ class StagedSocket {
   readonly #open = (socket: ByteStream): void => {
     const { remoteAddress } = socket;
     const [own, end] = sharedStreamEnds();
-    this.#shared = new SharedStream({ end: own, waker: systemWaker, remoteAddress, onDestroyed() {} });
+    this.#shared = new SharedStream({ end: own, bell: this.#bell, remoteAddress, onDestroyed() {} });
     socket.shortenKeepAlive?.();
     this.#report({ kind: "opened", id: this.#id, remoteAddress, end });
     splice(socket, this.#shared, this.#onClosed);

@@ -2,7 +2,8 @@
 
 import process from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
-import { installCrc32cLibrary, loadSocketOptions, systemClock } from "../../io/system/mod.ts";
+import { Bell } from "../../io/stages/mod.ts";
+import { installCrc32cLibrary, loadSocketOptions, systemClock, systemWaker } from "../../io/system/mod.ts";
 import { runJob } from "./jobs.ts";
 import type { Order, Report, StageSetup } from "./messages.ts";
 import { Sockets } from "./sockets.ts";
@@ -10,8 +11,8 @@ import { Sockets } from "./sockets.ts";
 /** How often the CPU time is updated. Each update wakes the thread. */
 const CPU_TIME_INTERVAL_MS = 1000;
 
-const { cpuSeconds } = workerData as StageSetup;
-const sockets = new Sockets(report);
+const { cpuSeconds, bell } = workerData as StageSetup;
+const sockets = new Sockets(new Bell(bell, systemWaker), report);
 
 // Orders wait in the port until it has a listener.
 void Promise.all([loadSocketOptions(), installCrc32cLibrary()]).then(() => {

@@ -4,16 +4,18 @@ import { Worker } from "node:worker_threads";
 import { assert } from "../../base/assert.ts";
 import type { File } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Stage, StageJob, StageMemory } from "../../io/stages/mod.ts";
-import { threadUrl } from "../../io/system/mod.ts";
+import { Bell, bellEnds, type Stage, type StageJob, type StageMemory } from "../../io/stages/mod.ts";
+import { systemWaker, threadUrl } from "../../io/system/mod.ts";
 import { receivedError } from "./errors.ts";
 import type { JobReport, Order, Report, SocketReport, StageSetup } from "./messages.ts";
 
 export class StageWorker implements Stage {
   readonly name: string;
   onSocketReport: ((report: SocketReport) => void) | undefined = undefined;
+  /** The bell of the streams that lead to the thread. */
+  readonly bell: Bell;
   readonly #log: Logger;
-  readonly #setup: StageSetup = { cpuSeconds: new Float64Array(new SharedArrayBuffer(8)) };
+  readonly #setup: StageSetup;
   readonly #jobs = new Map<number, (report: JobReport) => void>();
   readonly #memoryIds = new Map<StageMemory, number>();
   #worker: Worker | undefined = undefined;
@@ -21,8 +23,11 @@ export class StageWorker implements Stage {
   #lastJobId = 0;
 
   constructor(name: string, log: Logger) {
+    const [own, other] = bellEnds();
     this.name = name;
+    this.bell = new Bell(own, systemWaker);
     this.#log = log;
+    this.#setup = { cpuSeconds: new Float64Array(new SharedArrayBuffer(8)), bell: other };
   }
 
   get hasThread(): boolean {
@@ -73,6 +78,7 @@ export class StageWorker implements Stage {
   /** Ends the thread, and with it its connections. No job may be in progress. */
   async terminate(): Promise<void> {
     this.#state = "stopped";
+    this.bell.close();
     await this.#worker?.terminate();
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { concatBytes } from "../../../src/base/bytes.ts";
-import { SharedStream, sharedStreamEnds } from "../../../src/io/stages/mod.ts";
+import { Bell, bellEnds, SharedStream, sharedStreamEnds } from "../../../src/io/stages/mod.ts";
 import { wakerBy } from "../../harness/relay.ts";
 
 const RING_SIZE = 64;
@@ -9,10 +9,16 @@ const RING_SIZE = 64;
 function open() {
   const due: (() => void)[] = [];
   const waker = wakerBy((wake) => due.push(wake));
-  const [writer, reader] = sharedStreamEnds(RING_SIZE).map((end) => {
+  const bells = bellEnds().map((end) => new Bell(end, waker));
+  const [writer, reader] = sharedStreamEnds(RING_SIZE).map((end, i) => {
     const events: string[] = [];
     const chunks: Uint8Array[] = [];
-    const stream = new SharedStream({ end, waker, remoteAddress: "peer", onDestroyed: () => events.push("destroyed") });
+    const stream = new SharedStream({
+      end,
+      bell: bells[i],
+      remoteAddress: "peer",
+      onDestroyed: () => events.push("destroyed"),
+    });
     stream.listen({
       onData: (bytes) => chunks.push(bytes.slice()),
       onEnd: () => events.push("end"),
@@ -22,8 +28,7 @@ function open() {
     return { stream, events, received: () => concatBytes(chunks) };
   });
   const settle = async (): Promise<void> => {
-    while (due.length > 0) due.shift()!();
-    await Promise.resolve();
+    for (await Promise.resolve(); due.length > 0; await Promise.resolve()) due.shift()!();
   };
   return { writer, reader, settle };
 }

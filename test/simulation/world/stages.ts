@@ -2,7 +2,7 @@
 
 import type { ByteStream, Network } from "../../../src/io/net.ts";
 import type { Stage } from "../../../src/io/stages/mod.ts";
-import { simulatedStage, throughStage } from "../../harness/simulated_stage.ts";
+import { simulatedStage, socketStage } from "../../harness/simulated_stage.ts";
 import type { ProcessTime } from "./clock.ts";
 import type { Coverage } from "./coverage.ts";
 import type { Random } from "./random.ts";
@@ -17,10 +17,11 @@ export interface SimulatedStages {
 
 export function startStages(time: ProcessTime, random: Random, coverage: Coverage): SimulatedStages {
   const later = (run: () => void): void => void time.run(random.between(0, random.chance(0.02) ? 10 : 0.2), run);
+  const throughStage = socketStage(later);
   const offer = (stream: ByteStream): ByteStream => {
     if (random.chance(0.5)) return stream;
     coverage.count("stages: streams");
-    return throughStage(stream, random.pick(RING_SIZES), later);
+    return throughStage(stream, random.pick(RING_SIZES));
   };
   return {
     stage: simulatedStage({
