@@ -14,6 +14,7 @@ import {
   TXN_STEP_OPERATIONS,
   TXN_TURN_SIZE_MAX,
   txnCost,
+  validateTxn,
 } from "../../state/apply/mod.ts";
 import type { RpcError } from "../../transport/rpc/call/mod.ts";
 import {
@@ -126,7 +127,8 @@ function* assessLongTxn(context: TxnContext): Steps<Demand<TxnPlan | undefined>>
 /** Assesses a transaction that fits one step. It does the same as `assessTxnInSteps`, with fewer generators. */
 function assessShortTxn(txn: TxnRequest, isRead: boolean, context: TxnContext): Demand<TxnPlan | undefined> {
   const { facade: { namespaces, resultSizes }, caller, limits } = context;
-  const objection = apiErrorOf(runThrough(objectionToTxn(txn, limits.txnOperationsMax)));
+  const validation = validateTxn(txn, limits.txnOperationsMax);
+  const objection = apiErrorOf(typeof validation === "object" ? runThrough(validation) : validation);
   const recordsSize = objection !== undefined || isRead ? 0 : resultSizes.ofShortTxn(caller, txn);
   const plan = namespaces.mustPlan(txn) ? runThrough(namespaces.planTxn(caller, txn)) : undefined;
   return demandOf(txn, isRead, context, objection, recordsSize, plan);
