@@ -98,6 +98,7 @@ const SHIFTS = new Array<Int32Array | undefined>(Math.ceil(53 / DIGIT_BITS) * RA
  * four table look-ups per hexadecimal digit of `sizeB`, which may be any safe integer from 0.
  */
 export function combineCrc32c(crcA: number, crcB: number, sizeB: number): number {
+  if (crcA === 0) return crcB >>> 0;
   let state = shiftByWord(crcA | 0, sizeB | 0, 0);
   if (sizeB >= 2 ** 32) state = shiftByWord(state, sizeB / 2 ** 32 | 0, 32 / DIGIT_BITS);
   return (state ^ crcB) >>> 0;

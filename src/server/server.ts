@@ -392,6 +392,7 @@ async function startMember(start: MemberStart): Promise<Member> {
     memoryLimit,
     logStage: start.stages?.log,
     prefault: start.stages && prefault,
+    databaseStage: start.stages?.database,
     threadsSize: start.threadsSize,
     processStatistics: statistics,
     processConditions: start.conditions,

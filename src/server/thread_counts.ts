@@ -18,7 +18,7 @@ import { frontCountWithin } from "./descriptors.ts";
 const CORE_COUNT_MIN = 3;
 /** The first front threads gain more than the stages do, so they get the cores and the memory first. */
 const FRONTS_BEFORE_STAGES = 3;
-const STAGE_COUNT = 1;
+const STAGE_COUNT = 2;
 /**
  * A new connection costs its front thread eight times as much as it costs the main thread. With more front threads than
  * this, the main thread is the bottleneck.

@@ -25,6 +25,7 @@
 
 import { type Disk, DiskError } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
+import type { Stage } from "../io/stages/mod.ts";
 import { Database, DATABASE_NAME, TEMPORARY_NAME } from "./database.ts";
 import { DataDirectoryError } from "./error.ts";
 import { type IndexFile, indexFilesOf } from "./index_file.ts";
@@ -49,6 +50,8 @@ export interface DataDirectoryOptions {
   /** The WAL directory. If this is empty, the WAL is inside the data directory. */
   readonly walPath: string;
   readonly log: Logger;
+  /** The stage for large writes of the database file. */
+  readonly stage?: Stage;
 }
 
 export class DataDirectory {
@@ -104,7 +107,7 @@ export class DataDirectory {
       await createDurably(disk, snapPath);
       if (options.walPath !== "") await createDurably(disk, parentOf(walPath));
       await probe(disk, `${path}/.touch`);
-      database = await Database.open(disk, snapPath);
+      database = await Database.open(disk, snapPath, options.stage);
       const snapshots = new SnapshotDirectory(disk, snapPath, log);
       const { index, nextIndex } = indexFilesOf(disk, database.path);
       await settleIndex(disk, index, nextIndex, `${snapPath}/${TEMPORARY_NAME}`).catch((error) => {

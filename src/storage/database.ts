@@ -15,7 +15,16 @@
 
 import { assert } from "../base/assert.ts";
 import { type Disk, type File, isDiskFull, WriteGivenUp } from "../io/disk.ts";
-import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
+import type { Stage } from "../io/stages/mod.ts";
+import {
+  BoltDatabase,
+  BoltError,
+  type BoltSnapshot,
+  BoltWriter,
+  type BucketSource,
+  PageBuffers,
+  Seal,
+} from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
 import { closeRemoved, NO_RESERVE, NoSpace, requireRestSpace, trim, WriteBack } from "./free_space.ts";
 import { parentOf } from "../io/path.ts";
@@ -77,6 +86,7 @@ export class Database {
   readonly path: string;
   readonly #disk: Disk;
   readonly #directory: string;
+  readonly #buffers: PageBuffers;
   #file: SharedFile;
   readonly #held = new Set<HeldFile>();
   #size = 0;
@@ -86,16 +96,20 @@ export class Database {
   /** After a failure the contents of the file are unknown. The next checkpoint writes a new file. */
   #needsRewrite = false;
 
-  private constructor(disk: Disk, directory: string, file: File) {
+  private constructor(disk: Disk, directory: string, file: File, stage: Stage | undefined) {
     this.#disk = disk;
+    this.#buffers = new PageBuffers(stage);
     this.#directory = directory;
     this.path = `${directory}/${DATABASE_NAME}`;
     this.#file = new SharedFile(file);
   }
 
-  /** Opens the file in `directory`, or creates it empty, and locks it. Rejects with DataDirectoryError or DiskError. */
-  static async open(disk: Disk, directory: string): Promise<Database> {
-    return new Database(disk, directory, await openLocked(disk, `${directory}/${DATABASE_NAME}`));
+  /**
+   * Opens the file in `directory`, or creates it empty, and locks it. `stage` computes the checksums of large
+   * transactions and writes their pages. Rejects with DataDirectoryError or DiskError.
+   */
+  static async open(disk: Disk, directory: string, stage?: Stage): Promise<Database> {
+    return new Database(disk, directory, await openLocked(disk, `${directory}/${DATABASE_NAME}`), stage);
   }
 
   /** The newest state, once one has been read or written. */
@@ -165,7 +179,7 @@ export class Database {
     const { file } = this.#file;
     let writer: BoltWriter | undefined;
     try {
-      writer = await BoltWriter.append(this.#state!, growing, others);
+      writer = await BoltWriter.append(this.#state!, growing, others, this.#buffers);
       await this.#run(writer, file, pace);
     } catch (error) {
       // If the disk filled or the write was aborted before the commit began, the old state is intact. After any other
@@ -229,14 +243,14 @@ export class Database {
     await this.#disk.remove(path);
     const file = await openLocked(this.#disk, path);
     try {
-      let writer = BoltWriter.create(file, buckets);
+      let writer = BoltWriter.create(file, buckets, this.#buffers);
       let size = 0;
       for (;;) {
         await this.#run(writer, file, pace);
         size += writer.writeSize;
         const appendix = await next?.(writer.written);
         if (appendix === undefined) break;
-        writer = await BoltWriter.append(writer.written, appendix.growing, appendix.others);
+        writer = await BoltWriter.append(writer.written, appendix.growing, appendix.others, this.#buffers);
       }
       await this.#renameIntoPlace(path, file, writer.written, writer.fileSize);
       return { size, isRewrite: true };
@@ -290,8 +304,10 @@ export class Database {
     await this.#file.release();
   }
 
+  /** Settles only when no job uses `file`, so the caller may truncate or close it after a failure. */
   #run(writer: BoltWriter, file: File, pace: WritePace): Promise<void> {
-    return run(writer, file, pace, (size) => requireRestSpace(this.#disk, file, size, NO_RESERVE));
+    const checkSpace = (size: number): Promise<void> => requireRestSpace(this.#disk, file, size, NO_RESERVE);
+    return run(writer, file, pace, checkSpace).finally(() => writer.close());
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Stages on the caller's thread. Memory that its user has given away is overwritten, so a late use of it shows. */
 
+import { Buffer } from "node:buffer";
 import type { File } from "../../src/io/disk.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
 import {
@@ -41,13 +42,18 @@ export function simulatedStage({ later, isRunning = () => true, onJob }: Simulat
         bytes.set(own);
         own.fill(POISON);
         const output = await Promise.try(() => job.run(sent, { bytes, file })).finally(() => new Promise<void>(later));
-        if (own.some((byte) => byte !== POISON)) throw new Error(`memory was written while "${job.name}" had it`);
+        if (!isPoisoned(own)) throw new Error(`memory was written while "${job.name}" had it`);
         own.set(bytes);
         bytes.fill(POISON);
         return structuredClone(output);
       });
     },
   };
+}
+
+/** Compares the bytes with themselves, shifted by one, which is many times faster than a loop over megabytes. */
+function isPoisoned(bytes: Uint8Array): boolean {
+  return bytes[0] === POISON && Buffer.compare(bytes.subarray(1), bytes.subarray(0, -1)) === 0;
 }
 
 /** Returns a function that leaves a socket to a stage, and returns the core thread's end of its stream. */

@@ -41,6 +41,7 @@ const MEMBERS: Minimums = {
   "fronts: full rings": 20,
   "stages: streams": 100,
   "stages: append to the WAL": 100,
+  "stages: write pages of the database": 100,
   // The network.
   "faults: connections broken": 30,
   "faults: connections held up": 30,

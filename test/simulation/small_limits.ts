@@ -74,6 +74,7 @@ const LIMITS: Readonly<Record<string, number>> = {
   SERIES_DAY_COUNT: 8,
   WAL_BUFFER_SIZE: 16 * 1024,
   BOLT_WRITE_SIZE: 128 * 1024,
+  STAGED_PAGES_SIZE_MIN: 0,
 };
 
 const NAMES = Object.keys(LIMITS);

@@ -7,12 +7,14 @@ import { NoSpace, WRITE_BACK_SIZE } from "../../src/storage/free_space.ts";
 import { writeReceived } from "../../src/storage/received_file.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions, SimulatedRandom } from "../harness/simulated_disk.ts";
+import { simulatedStage } from "../harness/simulated_stage.ts";
 import {
   appended,
   type Contents,
   difference,
   fileOf,
   GROWING,
+  mixedRows,
   opened,
   readAll,
   sourceOf,
@@ -46,7 +48,7 @@ function diskWith(bytes: Uint8Array, options: SimulatedDiskOptions = { seed: 1 }
 }
 
 async function open(disk: SimulatedDisk): Promise<Database> {
-  const database = await Database.open(disk, "snap");
+  const database = await Database.open(disk, "snap", simulatedStage({ later: setImmediate }));
   await database.read();
   return database;
 }
@@ -111,6 +113,17 @@ test("a power loss while a rewrite catches up never leaves a file that is behind
     if (isAppended) count++;
   }
   expect(count).toBeGreaterThan(10);
+});
+
+test("a power loss while a stage writes several buffers leaves the old state or the new one", async () => {
+  const many = mixedRows(random, 0);
+  const append = (database: Database) => database.append(sourceOf(GROWING, many), appendix.others, PACE);
+  const txids = new Set<number>();
+  for await (const { state } of afterCrashes(await fileOf(first), append)) {
+    await expectState(state!, state!.txid > 2 ? appended(first, small, many) : first);
+    txids.add(state!.txid);
+  }
+  expect([...txids]).toEqual([2, 3]);
 });
 
 const value = new Uint8Array(MIB);

@@ -35,7 +35,7 @@ function histogramsFor(path: string, statistics: Statistics): FileHistograms | u
 }
 
 function measured(file: File, clock: Clock, { syncSeconds, writeSeconds }: FileHistograms): File {
-  const time = (done: Promise<void>, seconds: Histogram | undefined): Promise<void> => {
+  const time = <Result>(done: Promise<Result>, seconds: Histogram | undefined): Promise<Result> => {
     if (seconds === undefined) return done;
     const startMs = clock.monotonicMs();
     // Only successes are timed. The caller gets `done` itself, and handles a rejection.
@@ -47,5 +47,7 @@ function measured(file: File, clock: Clock, { syncSeconds, writeSeconds }: FileH
     write: (data, position) => time(file.write(data, position), writeSeconds),
     syncData: () => time(file.syncData(), syncSeconds),
     writeDurable: (data, position) => time(file.writeDurable(data, position), syncSeconds),
+    // A stage borrows these files only to write pages.
+    lend: file.lend && ((use) => time(file.lend!(use), writeSeconds)),
   };
 }

@@ -104,6 +104,7 @@ export async function bootstrap(options: MemberOptions, target: BootstrapTarget)
     path: options.dataDirectory,
     walPath: options.walDirectory,
     log: options.log,
+    stage: options.databaseStage,
   });
   let started: Started | undefined;
   try {

@@ -3,11 +3,12 @@
 import { DiskError } from "../../io/disk.ts";
 import type { StageJob } from "../../io/stages/mod.ts";
 import { borrowFile } from "../../io/system/mod.ts";
+import { BOLT_PAGES_JOB } from "../../storage/bolt/mod.ts";
 import { WAL_APPEND_JOB } from "../../storage/wal/mod.ts";
 import { sentError } from "./errors.ts";
 import type { JobOrder, JobReport } from "./messages.ts";
 
-const JOBS: readonly StageJob<never, unknown>[] = [WAL_APPEND_JOB];
+const JOBS: readonly StageJob<never, unknown>[] = [WAL_APPEND_JOB, BOLT_PAGES_JOB];
 
 const memories = new Map<number, Uint8Array>();
 

@@ -14,15 +14,21 @@ const EXIT_MS = 500;
 /** The stages of one member. */
 export class Stages {
   readonly #log: StageWorker;
+  readonly #database: StageWorker;
   readonly #sockets: PeerSockets;
 
   constructor(log: Logger) {
     this.#log = new StageWorker("log", log);
+    this.#database = new StageWorker("database", log);
     this.#sockets = new PeerSockets(this.#log);
   }
 
   get log(): Stage {
     return this.#log;
+  }
+
+  get database(): Stage {
+    return this.#database;
   }
 
   /** The bytes of memory that the running threads may take. */
@@ -49,7 +55,7 @@ export class Stages {
   }
 
   get #workers(): StageWorker[] {
-    return [this.#log];
+    return [this.#log, this.#database];
   }
 
   get #started(): StageWorker[] {

@@ -301,14 +301,23 @@ export class History {
   checksumOf(row: number): number {
     const position = this.get(row);
     const { chunk } = this;
+    const saved = this.savedChecksumAt(chunk, position);
+    if (saved !== undefined) return saved;
     const bytes = this.slabs.buffers[chunk.slabAt(position)];
     const offset = chunk.offsetAt(position);
-    if (chunk.isStub(position)) return stubWord(bytes, stubWordsAt(bytes, offset) + STUB_CHECKSUM_OFFSET);
-    const locations = this.files.newest?.locations;
-    const index = locations?.indexOf(row) ?? -1;
-    if (index >= 0) return locations!.checksumAt(index);
     const end = offset + recordSizeAt(bytes, offset);
     return updateCrc32c(0, bytes, end - keyValueSizeAt(bytes, offset), end);
+  }
+
+  /** Returns the CRC-32C with which an evictable row was written, or undefined if no database file has the row. */
+  savedChecksumAt(chunk: HistoryChunk, position: number): number | undefined {
+    if (chunk.isStub(position)) {
+      const bytes = this.slabs.buffers[chunk.slabAt(position)];
+      return stubWord(bytes, stubWordsAt(bytes, chunk.offsetAt(position)) + STUB_CHECKSUM_OFFSET);
+    }
+    const locations = this.files.newest?.locations;
+    const index = locations?.indexOf(chunk.rowAt(position)) ?? -1;
+    return index < 0 ? undefined : locations!.checksumAt(index);
   }
 
   /** The size of a row's KeyValue, whether or not its value is in memory. */

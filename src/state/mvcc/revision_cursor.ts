@@ -151,6 +151,24 @@ export class RevisionCursor {
     if (this.#isEvictable) this.locations.add(this.#row, position, this.#state.history.checksumOf(this.#row));
   }
 
+  /**
+   * Like `onWritten`, but leaves a checksum that is not known yet to the caller. It then returns a ticket, and the
+   * location is complete once `onChecksum` has been called for all bytes of the KeyValue.
+   */
+  onPlaced(position: number): number | undefined {
+    if (!this.#isEvictable) return undefined;
+    const { history } = this.#state;
+    const rowPosition = history.get(this.#row);
+    const saved = history.savedChecksumAt(history.chunk, rowPosition);
+    const index = this.locations.add(this.#row, position, saved ?? 0);
+    return saved === undefined ? index : undefined;
+  }
+
+  /** Takes the CRC-32C of the next `size` bytes of the KeyValue that has `ticket`. */
+  onChecksum(ticket: number, checksum: number, size: number): void {
+    this.locations.extendChecksum(ticket, checksum, size);
+  }
+
   #survives(chunk: HistoryChunk, position: number): boolean {
     const main = chunk.mainAt(position);
     const revision = this.#compactRevision;

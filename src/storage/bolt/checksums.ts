@@ -17,7 +17,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { updateCrc32c } from "../../base/crc32c.ts";
+import { combineCrc32c, updateCrc32c } from "../../base/crc32c.ts";
 import { FIRST_PAGE, viewOf } from "./format.ts";
 
 export const CHUNK_SIZE = 64 * 1024;
@@ -67,6 +67,15 @@ export class Checksums {
   }
 }
 
+/** Divides `bytes[start, end)`, which is at `position` in the file, among the chunks. Returns each part's CRC-32C. */
+export function chunkPartsOf(bytes: Uint8Array, start: number, end: number, position: number): number[] {
+  const parts: number[] = [];
+  for (let from = start, to = start + CHUNK_SIZE - position % CHUNK_SIZE; from < end; from = to, to += CHUNK_SIZE) {
+    parts.push(updateCrc32c(0, bytes, from, Math.min(to, end)));
+  }
+  return parts;
+}
+
 /** Makes the checksums of a file while its bytes are written, in order. */
 export class ChecksumBuilder {
   readonly #pageSize: number;
@@ -85,17 +94,22 @@ export class ChecksumBuilder {
 
   /** Adds the next bytes of the file to the checksums. */
   add(bytes: Uint8Array, start: number, end: number): void {
-    while (start < end) {
+    if (start < end) this.addParts(chunkPartsOf(bytes, start, end, this.#position), end - start);
+  }
+
+  /** Adds the next `size` bytes of the file, for which `chunkPartsOf` has returned `parts`. */
+  addParts(parts: readonly number[], size: number): void {
+    const end = this.#position + size;
+    for (const part of parts) {
       const chunk = Math.floor(this.#position / CHUNK_SIZE);
       if (chunk >= this.#table.length) {
         const grown = new Uint32Array(2 * this.#table.length);
         grown.set(this.#table);
         this.#table = grown;
       }
-      const part = Math.min(end, start + (chunk + 1) * CHUNK_SIZE - this.#position);
-      this.#table[chunk] = updateCrc32c(this.#table[chunk], bytes, start, part);
-      this.#position += part - start;
-      start = part;
+      const partEnd = Math.min(end, (chunk + 1) * CHUNK_SIZE);
+      this.#table[chunk] = combineCrc32c(this.#table[chunk], part, partEnd - this.#position);
+      this.#position = partEnd;
     }
   }
 

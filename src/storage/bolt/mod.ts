@@ -13,7 +13,8 @@
  * Absent: changes in place, deletion of single rows, reuse of dead pages (the whole file is rewritten instead), locks.
  *
  * Read: limits, error, format (the file), checksums (what we add to it); to read it: node, pages, bucket, database,
- * snapshot, check, fingerprint; to write it: rows, stored_rows, branches, tree, output, spine, writer, seal.
+ * snapshot, check, fingerprint; to write it: rows, stored_rows, branches, tree, pages_job, page_buffers, output, spine,
+ * writer, seal.
  */
 export { BoltBucket, type BoltScan, type RowVisitor } from "./bucket.ts";
 export { areaSizeOf, CHUNK_SIZE } from "./checksums.ts";
@@ -21,6 +22,8 @@ export { BoltDatabase } from "./database.ts";
 export { BoltError } from "./error.ts";
 export { PAGE_SIZE_MIN } from "./format.ts";
 export { descendsFrom, type Fingerprint, fingerprintOf } from "./fingerprint.ts";
+export { PageBuffers } from "./page_buffers.ts";
+export { BOLT_PAGES_JOB } from "./pages_job.ts";
 export { ArrayCursor, type BoltRow, bucketOfRows, type BucketSource, ContinuedCursor, type RowCursor } from "./rows.ts";
 export { Seal } from "./seal.ts";
 export { BoltSnapshot } from "./snapshot.ts";

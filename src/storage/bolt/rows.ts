@@ -12,10 +12,18 @@ export interface RowCursor {
   copyKey(target: Uint8Array, offset: number): void;
   /** Copies the bytes [start, end) of the value to `target` at `offset`: a large value is asked for in pieces. */
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void;
-  /** Whether `onWritten` must be called for this row. If so, its bucket is not written inline. */
+  /** Whether `onPlaced` must be called for this row. If so, its bucket is not written inline. */
   readonly needsLocation?: boolean;
-  /** Called with the file position of the row's value, unless its bucket is inline. */
-  onWritten?(position: number): void;
+  /**
+   * Called with the file position of the row's value, unless its bucket is inline. To get the value's CRC-32C, it returns
+   * a ticket, which is any unsigned 32-bit number. Only one bucket of a transaction may do so.
+   */
+  onPlaced?(position: number): number | undefined;
+  /**
+   * Called with the CRC-32C of the next `size` bytes of the value that has `ticket`. The cursor may have moved on by
+   * then. All calls are made before the transaction commits.
+   */
+  onChecksum?(ticket: number, checksum: number, size: number): void;
 }
 
 /**
@@ -122,7 +130,12 @@ export class ContinuedCursor implements RowCursor {
     return this.#present.needsLocation;
   }
 
-  onWritten(position: number): void {
-    this.#present.onWritten?.(position);
+  onPlaced(position: number): number | undefined {
+    return this.#present.onPlaced?.(position);
+  }
+
+  /** Only the second cursor may ask for checksums. */
+  onChecksum(ticket: number, checksum: number, size: number): void {
+    this.#present.onChecksum!(ticket, checksum, size);
   }
 }

@@ -109,6 +109,7 @@ export class Tree implements BranchWriter {
   /** How many bytes of the large value have been copied. */
   #largeCopied = 0;
   #largeKey: Uint8Array = EMPTY_BYTES;
+  #largeTicket: number | undefined;
 
   constructor(options: TreeOptions) {
     this.#options = options;
@@ -234,6 +235,7 @@ export class Tree implements BranchWriter {
   /** Writes rows into the leaf at `offset`, behind its header. Returns the end of the last one. */
   #writeRows(bytes: Uint8Array, view: DataView, offset: number, count: number, limit: number): number {
     const cursor = this.#cursor;
+    const output = this.#output!;
     let before = this.#lastKey;
     let beforeStart = 0;
     let beforeSize = this.#lastKeySize;
@@ -245,7 +247,8 @@ export class Tree implements BranchWriter {
       assert(start + keySize + valueSize <= limit, "the rows are as long as they were in the first pass");
       cursor.copyKey(bytes, start);
       cursor.copyValue(bytes, start + keySize, 0, valueSize);
-      if (!this.isInline) cursor.onWritten?.(this.#output!.positionOf(start + keySize));
+      const ticket = this.isInline ? undefined : cursor.onPlaced?.(output.positionOf(start + keySize));
+      if (ticket !== undefined) output.addPiece(cursor, ticket, start + keySize, valueSize);
       assert(compareRanges(before, beforeStart, beforeSize, bytes, start, keySize) < 0, "the rows are in order");
       this.#writeElement(view, element, start - element, keySize, valueSize);
       before = bytes;
@@ -278,7 +281,7 @@ export class Tree implements BranchWriter {
     this.#largePage = page;
     this.#largeCopied = 0;
     output.offset = start + keySize;
-    cursor.onWritten?.(output.positionOf(output.offset));
+    this.#largeTicket = cursor.onPlaced?.(output.positionOf(output.offset));
     return start + keySize - offset;
   }
 
@@ -289,6 +292,7 @@ export class Tree implements BranchWriter {
     const from = this.#largeCopied;
     const end = Math.min(valueSize, from + output.room, from + BOLT_STEP_SIZE);
     this.#cursor.copyValue(output.bytes, output.offset, from, end);
+    if (this.#largeTicket !== undefined) output.addPiece(this.#cursor, this.#largeTicket, output.offset, end - from);
     output.offset += end - from;
     this.#largeCopied = end;
     if (end === valueSize) {

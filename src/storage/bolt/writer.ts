@@ -28,7 +28,8 @@ import {
   viewOf,
   writeUint64,
 } from "./format.ts";
-import { Output } from "./output.ts";
+import { Output, type OutputTarget } from "./output.ts";
+import { PageBuffers } from "./page_buffers.ts";
 import { ArrayCursor, type BoltRow, type BucketSource, ContinuedCursor } from "./rows.ts";
 import { branchesOf, NO_SPINE, readSpine, type Spine } from "./spine.ts";
 import { Progress, Tree } from "./tree.ts";
@@ -65,14 +66,9 @@ interface WrittenBucket {
 const writtenBuckets = new WeakMap<BoltDatabase, ReadonlyMap<string, WrittenBucket>>();
 
 /** The starting point of a write: the end of the existing state, or the start of a new file. */
-interface Base {
-  readonly file: File;
-  readonly pageSize: number;
+interface Base extends OutputTarget {
   readonly txid: number;
-  /** Where the first page is written. */
-  readonly position: number;
   readonly sequence: bigint;
-  readonly checksums: ChecksumBuilder;
 }
 
 /**
@@ -117,10 +113,10 @@ export class BoltWriter {
    * Creates a writer for a whole new file. `file` must be empty and writable, and `buckets` may be in any order. The
    * caller renames the finished file into place.
    */
-  static create(file: File, buckets: readonly BucketSource[]): BoltWriter {
+  static create(file: File, buckets: readonly BucketSource[], buffers: PageBuffers = new PageBuffers()): BoltWriter {
     const position = FIRST_PAGE * PAGE_SIZE;
     const checksums = new ChecksumBuilder(PAGE_SIZE);
-    const base = { file, pageSize: PAGE_SIZE, txid: FIRST_TXID, position, sequence: 0n, checksums };
+    const base = { file, pageSize: PAGE_SIZE, txid: FIRST_TXID, position, sequence: 0n, checksums, buffers };
     return new BoltWriter(base, buckets.map((bucket) => newPart(bucket, PAGE_SIZE)));
   }
 
@@ -132,6 +128,7 @@ export class BoltWriter {
     database: BoltDatabase,
     growing: BucketSource,
     others: readonly BucketSource[],
+    buffers: PageBuffers = new PageBuffers(),
   ): Promise<BoltWriter> {
     const { file, pageSize, compared, livePages, meta } = database;
     assert(compared !== undefined && livePages !== undefined && database.damage === undefined, "the file is our own");
@@ -141,7 +138,7 @@ export class BoltWriter {
     const checksums = new ChecksumBuilder(pageSize, compared);
     checksums.add(area, 0, area.length);
     const position = database.size + area.length;
-    const base = { file, pageSize, txid: meta.txid + 1, position, sequence: meta.sequence, checksums };
+    const base = { file, pageSize, txid: meta.txid + 1, position, sequence: meta.sequence, checksums, buffers };
     return new BoltWriter(base, parts);
   }
 
@@ -222,9 +219,13 @@ export class BoltWriter {
     await this.#output?.settle();
   }
 
+  /** Abandons the write if it is not done. Resolves when no job uses the file or the buffers. Call it between steps. */
+  async close(): Promise<void> {
+    await this.#output?.close();
+  }
+
   #openOutput(): Output {
-    const { file, pageSize, position, checksums } = this.#base;
-    return this.#output ??= new Output(file, pageSize, position, checksums);
+    return this.#output ??= new Output(this.#base, this.writeSize);
   }
 
   async #writeTrees(): Promise<void> {

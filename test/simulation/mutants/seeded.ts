@@ -67,6 +67,15 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     bytes.set(entries[0].data, 32 * entries.length + writer.length + 1);
     const { size, crc } = await this.#timed(running);`,
   ],
+  [
+    "reuse-lent-pages",
+    "bolt/output",
+    "const parts = buffers.stageFor(file, this.#totalSize)?.run(BOLT_PAGES_JOB, input, buffer, file) ??",
+    `const { bytes } = buffer;
+    const staged = buffers.stageFor(file, this.#totalSize)?.run(BOLT_PAGES_JOB, input, buffer, file);
+    if (staged !== undefined) bytes.fill(0, input.size >> 2, input.size >> 1);
+    const parts = staged ??`,
+  ],
   ["read-without-read-index", "loop/requests", "if (leadership.canReadAlone)", "if (this.#parts.raft.leader !== 0n)"],
   ["apply-twice", "bootstrap", "if (entry.index <= this.#appliedIndex)", "if (entry.index < this.#appliedIndex)"],
   ["ignore-removals", "own_membership", "applied.memberId });", "applied.type === 1 ? 0n : applied.memberId });"],

@@ -439,6 +439,7 @@ export class Machine {
       walDirectory: "",
       walSegmentSize: WAL_SEGMENT_SIZE,
       logStage: process.stages?.stage,
+      databaseStage: process.stages?.stage,
       peerUrls: [peerUrlOf(this.name)],
       clientUrls: [this.clientUrl],
       clusterToken: this.#token(process.wrongVolume),

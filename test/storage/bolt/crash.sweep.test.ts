@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { BoltDatabase, BoltError, type BoltRow, BoltWriter } from "../../../src/storage/bolt/mod.ts";
+import { BoltDatabase, BoltError, type BoltRow, BoltWriter, PageBuffers } from "../../../src/storage/bolt/mod.ts";
 import { seeds } from "../../harness/seeds.ts";
 import { type Operation, SimulatedDisk, SimulatedRandom } from "../../harness/simulated_disk.ts";
 import {
@@ -15,13 +15,15 @@ import {
   readAll,
   sourceOf,
   sourcesOf,
+  StagedBuffers,
   successiveRows,
   write,
 } from "./support.ts";
 
 const MOMENTS = ["crash-before", "crash-after"] as const;
+const WRITERS = [["without a stage", PageBuffers], ["on a stage", StagedBuffers]] as const;
 
-describe("a power loss while appending", () => {
+describe.each(WRITERS)("a power loss while appending %s", (_, Buffers) => {
   for (const seed of seeds([1, 2, 3])) {
     test(`leaves the old state or the new one, at whichever operation it comes (seed ${seed})`, async () => {
       const random = new SimulatedRandom(seed);
@@ -38,7 +40,7 @@ describe("a power loss while appending", () => {
             fault: (operation) => operation.number === crashAt ? moment : undefined,
           });
           disk.place(PATH, file);
-          isDone = await happens(appendOnce(disk, rows, others), disk);
+          isDone = await happens(appendOnce(disk, rows, others, new Buffers()), disk);
           if (isDone) break;
           const database = await BoltDatabase.open(await openForWriting(disk.crash({ seed })));
           const outcome = database.txid === 2 ? "old" : "new";
@@ -64,7 +66,9 @@ describe("a power loss while appending", () => {
         fault: (operation: Operation) => operation.kind === "write" && syncs === 1 ? "crash-after" : undefined,
       });
       disk.place(PATH, await fileOf(appended(new Map(), new Map(), successiveRows(random, 0, 100))));
-      expect(await happens(appendOnce(disk, successiveRows(random, 100, 50), new Map()), disk)).toBe(false);
+      expect(await happens(appendOnce(disk, successiveRows(random, 100, 50), new Map(), new Buffers()), disk)).toBe(
+        false,
+      );
       const after = await disk.crash({ seed }, 0.5).open(PATH);
       try {
         const database = await BoltDatabase.open(after);
@@ -85,7 +89,7 @@ describe("a power loss while appending", () => {
   });
 });
 
-describe("a power loss while a file is written whole", () => {
+describe.each(WRITERS)("a power loss while a file is written whole %s", (_, Buffers) => {
   test("leaves no database or all of it", async () => {
     const random = new SimulatedRandom(4);
     const contents = appended(new Map(), randomSmall(random), successiveRows(random, 0, 200));
@@ -98,7 +102,7 @@ describe("a power loss while a file is written whole", () => {
         });
         // The caller makes the file's name durable.
         disk.place(PATH, new Uint8Array(0));
-        const writing = (async () => await create(await openForWriting(disk), contents))();
+        const writing = (async () => await create(await openForWriting(disk), contents, new Buffers()))();
         isDone = await happens(writing, disk);
         const file = await openForWriting(disk.crash({ seed }));
         const database = await BoltDatabase.open(file).catch((error) => void expect(error).toBeInstanceOf(BoltError));
@@ -117,9 +121,9 @@ function happens(work: Promise<unknown>, disk: SimulatedDisk): Promise<boolean> 
   return Promise.race([work.then(() => true), disk.crashed.then(() => false)]);
 }
 
-async function appendOnce(disk: SimulatedDisk, rows: BoltRow[], others: Contents): Promise<void> {
+async function appendOnce(disk: SimulatedDisk, rows: BoltRow[], others: Contents, buffers: PageBuffers): Promise<void> {
   const database = await BoltDatabase.open(await openForWriting(disk));
-  await write(await BoltWriter.append(database, sourceOf(GROWING, rows), sourcesOf(others)));
+  await write(await BoltWriter.append(database, sourceOf(GROWING, rows), sourcesOf(others), buffers));
 }
 
 async function expectState(database: BoltDatabase, contents: Contents): Promise<void> {

@@ -1,9 +1,18 @@
 /** Random contents of database files, and ways to write and read all of them. */
 
 import { compareBytes, equalBytes, utf8 } from "../../../src/base/bytes.ts";
+import { combineCrc32c } from "../../../src/base/crc32c.ts";
 import { DiskError, type File } from "../../../src/io/disk.ts";
-import { BoltDatabase, type BoltRow, BoltWriter, type BucketSource } from "../../../src/storage/bolt/mod.ts";
+import type { Stage } from "../../../src/io/stages/mod.ts";
+import {
+  BoltDatabase,
+  type BoltRow,
+  BoltWriter,
+  type BucketSource,
+  PageBuffers,
+} from "../../../src/storage/bolt/mod.ts";
 import { SimulatedDisk, type SimulatedRandom } from "../../harness/simulated_disk.ts";
+import { simulatedStage } from "../../harness/simulated_stage.ts";
 
 /** Bucket by name; rows in order of their keys. */
 export type Contents = Map<string, BoltRow[]>;
@@ -89,8 +98,8 @@ export async function write(writer: BoltWriter): Promise<BoltDatabase> {
   return writer.written;
 }
 
-export async function create(file: File, contents: Contents): Promise<BoltDatabase> {
-  return await write(BoltWriter.create(file, sourcesOf(contents)));
+export async function create(file: File, contents: Contents, buffers?: PageBuffers): Promise<BoltDatabase> {
+  return await write(BoltWriter.create(file, sourcesOf(contents), buffers));
 }
 
 /** Everything in the file, by scans. */
@@ -201,4 +210,34 @@ export async function fileOf(contents: Contents): Promise<Uint8Array> {
   const disk = newDisk(1);
   await create(await openForWriting(disk), contents);
   return bytesOf(disk);
+}
+
+/** Gives even the smallest transaction to a simulated stage. */
+export class StagedBuffers extends PageBuffers {
+  readonly #stage = simulatedStage({ later: queueMicrotask });
+
+  override stageFor(): Stage {
+    return this.#stage;
+  }
+}
+
+export interface Location {
+  readonly position: number;
+  checksum: number;
+}
+
+/** Like `sourceOf`, but its cursor asks for the position and checksum of each value, and adds them to `locations`. */
+export function locatedSourceOf(rows: readonly BoltRow[], locations: Location[]): BucketSource {
+  const { name, open } = sourceOf(GROWING, rows);
+  const onChecksum = (ticket: number, checksum: number, size: number): void => {
+    locations[ticket].checksum = combineCrc32c(locations[ticket].checksum, checksum, size);
+  };
+  const onPlaced = (position: number): number => locations.push({ position, checksum: 0 }) - 1;
+  return { name, open: () => Object.assign(open(), { needsLocation: true, onPlaced, onChecksum }) };
+}
+
+/** Rows of several megabytes: empty values, leaves of many rows and of one, and a value that spans three buffers. */
+export function mixedRows(random: SimulatedRandom, from: number): BoltRow[] {
+  const sizes = [0, ...new Array(3000).fill(300), 70_000, 2_500_000, ...new Array(200).fill(4100), 0, 1];
+  return sizes.map((size, i) => ({ key: utf8(`${1e6 + from + i}`), value: randomValue(random, size) }));
 }

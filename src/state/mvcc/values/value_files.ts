@@ -3,7 +3,7 @@
  * checksum. Once a row is written its value may leave memory (value_cache.ts), and is then read from the file
  * (loads.ts).
  *
- * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read
+ * A row's checksum is computed once, in memory, when a checkpoint writes the row or a start reads it, and every read
  * is verified against it: whatever is wrong with a file or a location, no other bytes are ever served.
  */
 import type { Pins } from "../pin.ts";

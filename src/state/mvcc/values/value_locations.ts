@@ -1,4 +1,5 @@
 import { assert } from "../../../base/assert.ts";
+import { combineCrc32c } from "../../../base/crc32c.ts";
 
 /** Locations are stored in pages of 2^PAGE_SHIFT, so that growing never copies more than one page. */
 const PAGE_SHIFT = 14;
@@ -20,6 +21,7 @@ export class ValueLocations {
   readonly #pages: Page[] = [];
   #count = 0;
   #capacity = 0;
+  #lastRow = 0;
 
   get count(): number {
     return this.#count;
@@ -27,7 +29,7 @@ export class ValueLocations {
 
   /** The id of the last row, or 0 if there is none. */
   get lastRow(): number {
-    return this.#count === 0 ? 0 : this.rowAt(this.#count - 1);
+    return this.#lastRow;
   }
 
   /** Bytes of memory. */
@@ -35,14 +37,24 @@ export class ValueLocations {
     return this.#capacity * LOCATION_SIZE;
   }
 
-  add(row: number, position: number, checksum: number): void {
-    assert(row > this.lastRow, "rows are written in order");
+  /** Returns the index of the new location. */
+  add(row: number, position: number, checksum: number): number {
+    assert(row > this.#lastRow, "rows are written in order");
+    this.#lastRow = row;
     if (this.#count === this.#capacity) this.#grow();
     const page = this.#pages[this.#count >>> PAGE_SHIFT];
-    const at = this.#count++ & (PAGE_LOCATIONS - 1);
+    const at = this.#count & (PAGE_LOCATIONS - 1);
     page.rows[at] = row;
     page.positions[at] = position;
     page.checksums[at] = checksum;
+    return this.#count++;
+  }
+
+  /** Makes a location's checksum cover `size` more bytes, whose own CRC-32C is `checksum`. */
+  extendChecksum(index: number, checksum: number, size: number): void {
+    const { checksums } = this.#pages[index >>> PAGE_SHIFT];
+    const at = index & (PAGE_LOCATIONS - 1);
+    checksums[at] = combineCrc32c(checksums[at], checksum, size);
   }
 
   rowAt(index: number): number {
@@ -59,7 +71,7 @@ export class ValueLocations {
 
   /** The index of the first row that is at least `row`; `count` if there is none. */
   seek(row: number): number {
-    const { lastRow } = this;
+    const lastRow = this.#lastRow;
     if (this.#count === 0 || row > lastRow) return this.#count;
     // Row IDs are ascending integers, so the index is at most `row` minus the first ID. The last ID gives a lower bound
     // in the same way. If all rows are evictable, the IDs have no gaps, and no search is needed.
