@@ -250,7 +250,7 @@ test("a later YAML document is reported, and refused if only it sets access or t
 });
 
 test.each([
-  ["client-transport-security:\n  secret-file: a", "client-transport-security.secret-file"],
+  ["socket-options:\n  secret-file: a", "socket-options.secret-file"],
   ["security:\n  secret_file: a", "security.secret_file"],
   ["backup-retension: 90d", "backup-retension"],
 ])("a misplaced or misspelled setting for access or the backup is reported: %j", (text, setting) => {

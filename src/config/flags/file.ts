@@ -9,11 +9,12 @@ import { namesNear } from "../../terminal/command_line/mod.ts";
 import { HIDDEN } from "./environment.ts";
 import { fileKey, GROUPS, NOT_IN_FILES, OTHER_GROUPS } from "./file_keys.ts";
 import { entriesOf, type Flag, formOf, keywordsOf } from "./flag.ts";
-import { doubtNearMiss, refuseNearMiss } from "./near_miss.ts";
+import { refuseMisplaced } from "./misplaced_keys.ts";
+import { doubtNearMiss, mistakenNames, refuseNearMiss } from "./near_miss.ts";
 import { findRetiredFlag, replaceRetiredFlags } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
-import { SECURITY_FLAGS, SENSITIVE_FLAGS } from "./verdicts.ts";
+import { LOSABLE_FLAGS, SECURITY_FLAGS, SENSITIVE_FLAGS } from "./verdicts.ts";
 import { YamlValue } from "./yaml.ts";
 
 /** In a configuration file, etcd treats these values as "use the default". */
@@ -63,9 +64,11 @@ function checkUnknown({ prefix, written, value }: UnknownKey, settings: Settings
     return flagNames.length > 0 && !flagNames.some((flag) => settings.isSet(flag));
   });
   refuseNearMiss(prefix + written, [key], missing);
-  for (const path of keyPaths(value, [key])) {
+  const namesOf = (flag: string): string[] => mistakenNames(flag, LOSABLE_FLAGS);
+  for (const { path, leaf } of leavesOf(value, [key])) {
+    refuseMisplaced(prefix + path.join("."), leaf, settings);
     // A flag's name may also be split into a group and a key, as in "backup: {key-file: ...}".
-    doubtNearMiss(settings, prefix + path.join("."), path.map((_, at) => path.slice(at).join("-")));
+    doubtNearMiss(settings, prefix + path.join("."), path.map((_, at) => path.slice(at).join("-")), namesOf);
   }
   const near = namesNear(written, group ? Object.keys(group) : topLevelKeys());
   return prefix + (near.length === 0 ? written : `${written} (${near.join(" or ")}?)`);
@@ -74,20 +77,22 @@ function checkUnknown({ prefix, written, value }: UnknownKey, settings: Settings
 /** etcd ignores all documents but the first. That is refused if it would drop a setting for access or the backup. */
 function checkLaterDocuments(documents: readonly YamlValue[], settings: Settings): void {
   if (documents.length > 0) settings.verdicts.doubt("config-file", "--config-file", "laterDocument");
-  const lost = documents.flatMap((document) => keyPaths(document)).find((path) => {
+  const lost = documents.flatMap((document) => leavesOf(document)).find(({ path }) => {
     const name = groupAt(path.slice(0, -1).join("."))?.[path.at(-1)!] ?? path.join(".");
     return SENSITIVE_FLAGS.includes(name) && !settings.isSet(name);
-  })?.join(".");
+  })?.path.join(".");
   if (lost === undefined) return;
   throw new Error(
     `${lost} would have no effect, because only the first YAML document is read: remove the --- before it`,
   );
 }
 
-/** Returns the path of each key in `value` that has no keys of its own. The depth limit stops a recursive alias. */
-function keyPaths(value: YamlValue, path: readonly string[] = []): (readonly string[])[] {
+/** Returns each key in `value` that has no keys of its own. The depth limit stops a recursive alias. */
+function leavesOf(value: YamlValue, path: readonly string[] = []): { path: readonly string[]; leaf: YamlValue }[] {
   const children = path.length < KEY_DEPTH_MAX ? value.children : [];
-  return children.length === 0 ? [path] : children.flatMap(([key, child]) => keyPaths(child, [...path, key]));
+  return children.length === 0
+    ? [{ path, leaf: value }]
+    : children.flatMap(([key, child]) => leavesOf(child, [...path, key]));
 }
 
 interface UnknownKey {

@@ -10,7 +10,7 @@
  * 3. A value of an own flag means what it says, or is refused, or is doubted.
  *
  * Read in this order: values, flag, table, flag_config, verdicts, settings, near_miss, retired, parse, environment,
- * yaml, file_keys, file, overridden, help.
+ * yaml, file_keys, misplaced_keys, file, overridden, help.
  */
 
 export {

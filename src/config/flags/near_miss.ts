@@ -22,8 +22,8 @@ export function refuseNearMiss(written: string, spellings: string[], missing: st
 }
 
 /** Returns the names under which a flag is commonly mistaken. A protection's file is often named without "-file". */
-export function mistakenNames(flagName: string): string[] {
-  const stem = PROTECTION_FLAGS.includes(flagName) ? /^(.+)-file$/.exec(flagName)?.[1] : undefined;
+export function mistakenNames(flagName: string, protections: readonly string[] = PROTECTION_FLAGS): string[] {
+  const stem = protections.includes(flagName) ? /^(.+)-file$/.exec(flagName)?.[1] : undefined;
   return stem === undefined ? [flagName] : [flagName, stem, `${stem}-path`];
 }
 
@@ -31,7 +31,12 @@ export function mistakenNames(flagName: string): string[] {
  * Doubts an unknown setting if one of its `spellings` resembles an unset flag for access or the backup. The first such
  * spelling decides. `namesOf` returns the names that count as a flag.
  */
-export function doubtNearMiss(settings: Settings, written: string, spellings: string[], namesOf = mistakenNames): void {
+export function doubtNearMiss(
+  settings: Settings,
+  written: string,
+  spellings: string[],
+  namesOf: (flagName: string) => string[] = mistakenNames,
+): void {
   const unset = SENSITIVE_FLAGS.filter((flag) => !settings.isSet(flag));
   const [meant] = spellings.flatMap((spelling) => unset.filter((flag) => nearMissOf([spelling], namesOf(flag))));
   if (meant !== undefined) settings.verdicts.doubt(meant, written, "unrecognized");
