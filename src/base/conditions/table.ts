@@ -272,7 +272,11 @@ export const MEMBER_ROWS = {
     "refuses every OIDC token, because the provider's key set has no usable signing key",
     "publish a signing key, or correct --auth-oidc-jwks; the member reads the set again every 5s",
   ],
-  OIDC_KEYS_STALE: ["warning", "cannot reload the OIDC signing keys, so it refuses tokens of newer keys", OIDC_REMEDY],
+  OIDC_KEYS_STALE: [
+    "warning",
+    "cannot reload the OIDC signing keys, so withdrawn keys remain valid, and it refuses tokens of newer keys",
+    OIDC_REMEDY,
+  ],
   SECRET_UNENFORCED: [
     "warning",
     "gives every client that can connect full access, since the cluster is still adopting its secret",

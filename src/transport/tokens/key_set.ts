@@ -9,9 +9,11 @@ import { JwtKeyError, methodsOf, type VerificationKey } from "./keys.ts";
  * Throws a JwtKeyError.
  */
 export function readKeySet(text: string): readonly VerificationKey[] {
-  const document = readObject(text);
-  if (!Array.isArray(document["keys"])) throw new JwtKeyError('not a JSON Web Key Set: the array "keys" is missing');
-  const keys = document["keys"].flatMap((entry: unknown) => readKey(entry) ?? []);
+  const { keys: written } = readObject(text);
+  // Go writes null for a list to which nothing was appended.
+  const entries = written === null ? [] : written;
+  if (!Array.isArray(entries)) throw new JwtKeyError('not a JSON Web Key Set: the array "keys" is missing');
+  const keys = entries.flatMap((entry: unknown) => readKey(entry) ?? []);
   if (keys.length > PROVIDER_KEYS_MAX) {
     throw new JwtKeyError(`${keys.length} keys: a set may have ${PROVIDER_KEYS_MAX}`);
   }

@@ -127,7 +127,7 @@ export class ProviderKeys {
     } catch (error) {
       if (!this.#hasFailed || clock.monotonicMs() - this.#warnedMs >= PROVIDER_WARNING_MS) {
         this.#warnedMs = clock.monotonicMs();
-        log.warn("cannot load the OIDC signing keys; keeping the previous keys", {
+        log.warn("cannot load the OIDC signing keys; keeping the previous keys, even if withdrawn", {
           "keys-in-force": this.#keys.length,
           error,
         });

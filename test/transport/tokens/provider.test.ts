@@ -334,6 +334,8 @@ describe("keys", () => {
     ];
     const read = (keys: unknown) => readKeySet(JSON.stringify({ keys }));
     expect(read(useless)).toEqual([]);
+    expect(read(null)).toEqual([]);
+    expect(() => read(undefined)).toThrow('"keys" is missing');
     expect(() => read("x")).toThrow('"keys" is missing');
     expect(() => readKeySet("secret")).toThrow(/^not JSON$/);
     expect(() => read(Array(PROVIDER_KEYS_MAX + 1).fill(jwk))).toThrow(`a set may have ${PROVIDER_KEYS_MAX}`);
