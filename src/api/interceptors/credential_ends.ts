@@ -14,11 +14,11 @@ import { endedByOutage } from "./open_streams.ts";
 
 /**
  * Ends streams, and the calls that wait for a lock or an election, when their credential ends. The waiting calls also end
- * with an outage, as streams do, since the member would not learn that their turn has come.
+ * with an outage.
  */
 export function withCredentialEnds(methods: readonly ServiceMethod[], member: Member): ServiceMethod[] {
   const { facade } = member;
-  const queued = endedByOutage(member);
+  const endWithOutage = endedByOutage(member);
   return methods.map((method): ServiceMethod => {
     const { access, lastsAs } = method;
     if (access === "open" || lastsAs === "watch") return method;
@@ -38,7 +38,7 @@ export function withCredentialEnds(methods: readonly ServiceMethod[], member: Me
     if (lastsAs !== "queue") return method;
     const handle = (given: UnaryCall, request: Uint8Array, caller: Caller) => {
       const call = new QueuedCall(given);
-      queued.add(call);
+      endWithOutage(call, "turn");
       follow(call, caller);
       facade.logins.addUse(call, {
         token: tokenOf(call),

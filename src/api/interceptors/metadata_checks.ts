@@ -11,7 +11,7 @@ import {
 import { ANONYMOUS, type Caller, type CallOptions, type Member, optionsOf } from "../../member/mod.ts";
 import { AFTER_LOGOUT, ApiError, fromApply, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
-import { endedByOutage, OpenStreams } from "./open_streams.ts";
+import { endedByOutage } from "./open_streams.ts";
 import type { ServiceMethod } from "../service.ts";
 
 /**
@@ -20,10 +20,7 @@ import type { ServiceMethod } from "../service.ts";
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
   const { logins } = member.facade;
-  const streams = endedByOutage(member);
-  const needingLeader = new OpenStreams();
-  // Only open streams have to be ended. Later ones are refused.
-  member.onLeaderLost(() => needingLeader.endAll(ApiError.NO_LEADER));
+  const endWithOutage = endedByOutage(member);
   return methods.map((method): Method => {
     const { path, mayBlock } = method;
     const checkCaller = checkIdentified.bind(undefined, method, member);
@@ -49,11 +46,9 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       checkServing(method, request, member);
       const options = optionsOf(call.metadata);
       checkOptions(checks, options, member, metrics.streamCalls);
-      streams.add(call);
+      const needsLeader = (method.needsLeader || options.wantsLeader) && method.withoutLeader !== "stream_continues";
+      endWithOutage(call, needsLeader ? "required" : "none");
       logins.addUse(call, { token: options.token, end: (certainty) => call.abort(AFTER_LOGOUT[certainty]) });
-      if ((method.needsLeader || options.wantsLeader) && method.withoutLeader !== "stream_continues") {
-        needingLeader.add(call);
-      }
       const caller = callerOf(checks, call, options, member);
       if (!(caller instanceof Promise)) return method.handle(call, request, caller);
       if (method.kind === "server_streaming") return handleLater(method, call, request.slice(), caller);

@@ -8,7 +8,7 @@ const OPEN_STREAMS_PRUNED_AT_MIN = 64;
 type OpenCall = Pick<StreamCall, "isClosed" | "abort">;
 
 /** A set of streams that can be aborted together. */
-export class OpenStreams {
+class OpenStreams {
   readonly #calls = new Set<OpenCall>();
   /** The size at which the set is next scanned for closed calls, since it is not notified when a call ends. */
   #pruneAt = OPEN_STREAMS_PRUNED_AT_MIN;
@@ -30,11 +30,25 @@ export class OpenStreams {
   }
 }
 
-/** Returns a set whose calls end when the member goes out of service. Later calls are refused, and never get here. */
-export function endedByOutage({ impairments }: Member): OpenStreams {
-  const calls = new OpenStreams();
-  impairments.onOutage((isNew) =>
-    isNew && impairments.outage?.servesOnly && calls.endAll(ApiError[impairments.outage.error])
-  );
-  return calls;
+/**
+ * How a lasting call depends on a leader:
+ * - "none": it stays open without one, as etcd's streams do.
+ * - "required": it ends when the leader is lost, as etcd's streams with `hasleader` do.
+ * - "turn": it waits for a lock or an election, and holds up those behind it. It ends with every outage, since the member
+ *   would not learn that its turn has come. An ordinary election is no outage, and a lost leader always is one.
+ */
+export type LeaderNeed = "none" | "required" | "turn";
+
+/** Returns a function that adds a lasting call, which then ends when the member can no longer serve it. */
+export function endedByOutage(member: Member): (call: OpenCall, need: LeaderNeed) => void {
+  const { impairments } = member;
+  const calls = { none: new OpenStreams(), required: new OpenStreams(), turn: new OpenStreams() };
+  // Only open calls have to be ended. Later ones are refused, or time out.
+  impairments.onOutage((isNew) => {
+    const { outage } = impairments;
+    if (!isNew || outage === undefined) return;
+    for (const ended of outage.servesOnly ? Object.values(calls) : [calls.turn]) ended.endAll(ApiError[outage.error]);
+  });
+  member.onLeaderLost(() => calls.required.endAll(ApiError.NO_LEADER));
+  return (call, need) => calls[need].add(call);
 }

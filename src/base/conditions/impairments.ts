@@ -22,7 +22,7 @@ export interface Impairment extends Effects {
 interface Effects {
   /** The member refuses all methods except those whose declaration has this field. */
   readonly servesOnly?: "inQuarantine" | "whileBehind" | "onLearner";
-  /** The member moves its HTTP clients away. If it also refuses methods, it ends all open streams. */
+  /** The member moves its HTTP clients away, and ends waiting locks. If it refuses methods, it also ends all streams. */
   readonly isOutage?: true;
   /** When the member also turns gRPC connections away, so that clients use other members. */
   readonly turnsAway?: "always" | "while another leads";

@@ -52,13 +52,13 @@ describe("a lock", () => {
     expect(utf8Text((await server.clock.run(waiting.response)).key)).toBe("a/2");
   });
 
-  test("is no longer waited for at a member that stops following, and the next waiter gets it", async () => {
+  test.each(["DISK_TOO_SLOW", "NO_LEADER"] as const)("passes over a waiter at a member with %s", async (outage) => {
     const server = await withLeases(1n, 2n, 3n);
     await server.call(Lock.method.lock, { name: utf8("a"), lease: 1n });
     const waiting = await startLock(server, "a", 2n);
     const ended = waiting.response.catch((error) => error);
-    server.member.impairments.set("DISK_TOO_SLOW", true);
-    server.member.impairments.set("DISK_TOO_SLOW", false);
+    server.member.impairments.set(outage, true);
+    server.member.impairments.set(outage, false);
     expect(await server.clock.run(ended)).toMatchObject({ code: Code.UNAVAILABLE });
     const next = await startLock(server, "a", 3n);
     await unlock(server, "a/1");
