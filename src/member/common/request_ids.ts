@@ -17,7 +17,7 @@ export class RequestIds {
   }
 
   next(): RequestId {
-    this.#sequence = (this.#sequence + 1) % SEQUENCES;
+    if (++this.#sequence === SEQUENCES) this.#sequence = 0;
     return { member: this.member, sequence: this.#sequence };
   }
 

@@ -11,16 +11,27 @@ export class OperationTimes {
   readonly #bounds: readonly number[];
   readonly #succeeded = new Map<number, Histogram>();
   readonly #failed = new Map<number, Histogram>();
+  /** The operation that succeeded last, and its durations. That saves a lookup, since most are like the one before. */
+  #lastOperation: number | undefined = undefined;
+  #lastSeconds: Histogram | undefined = undefined;
 
   constructor(bounds: readonly number[]) {
     this.#bounds = bounds;
   }
 
   observe(operation: number, hasSucceeded: boolean, durationMs: number): void {
-    const times = hasSucceeded ? this.#succeeded : this.#failed;
+    if (!hasSucceeded) return this.#obtain(this.#failed, operation).observe(durationMs / 1000);
+    if (operation !== this.#lastOperation) {
+      this.#lastOperation = operation;
+      this.#lastSeconds = this.#obtain(this.#succeeded, operation);
+    }
+    this.#lastSeconds!.observe(durationMs / 1000);
+  }
+
+  #obtain(times: Map<number, Histogram>, operation: number): Histogram {
     let seconds = times.get(operation);
     if (seconds === undefined) times.set(operation, seconds = new Histogram(this.#bounds));
-    seconds.observe(durationMs / 1000);
+    return seconds;
   }
 
   /** Returns the durations of an operation's successes, or undefined if there were none. */

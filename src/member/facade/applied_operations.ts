@@ -35,24 +35,29 @@ export class AppliedOperations {
   }
 
   onApplied(operation: number, body: Uint8Array, outcome: Outcome, durationMs: number): void {
-    const { log, replica, statistics, duties, versions, onAccessChanged } = this.#parts;
-    const { namespaces } = this.#parts;
+    const { statistics, namespaces } = this.#parts;
+    const { error } = outcome;
     namespaces.refresh();
-    if (operation === RaftOperation.LEASE_REVOKE && outcome.error === undefined && namespaces.countsLeases) {
-      for (const id of leasesOf(operation, body)) namespaces.onLeaseRevoked(id);
-    }
     // As in etcd, a range at a revision that is compacted counts as a success.
-    const hasSucceeded = outcome.error === undefined || outcome.error === "compacted";
-    statistics.applySeconds.observe(operation, hasSucceeded, durationMs);
-    if (outcome.error === "invalid_request") logPassedOver(log, replica.appliedIndex, operation);
-    else if (outcome.error === undefined) this.#count(operation, body);
-    if (duties.hasWaiting && outcome.error === undefined) {
-      for (const id of leasesOf(operation, body)) duties.retryRenewals(id);
+    statistics.applySeconds.observe(operation, error === undefined || error === "compacted", durationMs);
+    if (error === "invalid_request") logPassedOver(this.#parts.log, this.#parts.replica.appliedIndex, operation);
+    // Nearly all entries are puts and transactions, which have no other side effects.
+    if (operation !== RaftOperation.PUT && operation !== RaftOperation.TXN) this.#onOther(operation, body, outcome);
+    const warningApplyMs = this.#parts.warningApplyMs();
+    if (durationMs > warningApplyMs && warningApplyMs > 0) this.#warnOfSlow(operation, body, outcome, durationMs);
+  }
+
+  #onOther(operation: number, body: Uint8Array, outcome: Outcome): void {
+    const { duties, versions, namespaces, onAccessChanged } = this.#parts;
+    if (outcome.error === undefined) {
+      if (operation === RaftOperation.LEASE_REVOKE && namespaces.countsLeases) {
+        for (const id of leasesOf(operation, body)) namespaces.onLeaseRevoked(id);
+      }
+      this.#count(operation, body);
+      if (duties.hasWaiting) { for (const id of leasesOf(operation, body)) duties.retryRenewals(id); }
     }
     if (operation === RaftOperation.CLUSTER_VERSION_SET) versions.onApplied();
     if (isAuthOperation(operation)) onAccessChanged();
-    const warningApplyMs = this.#parts.warningApplyMs();
-    if (durationMs > warningApplyMs && warningApplyMs > 0) this.#warnOfSlow(operation, body, outcome, durationMs);
   }
 
   #count(operation: number, body: Uint8Array): void {
