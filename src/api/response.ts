@@ -73,12 +73,14 @@ export function replyWithHeader(
   body: readonly BodyPart[],
   reservation?: Reservation,
 ): void {
-  if (!isReady(body)) return replyAfterReads(call, facade, revision, body, reservation);
+  const size = smallSizeOf(body);
+  if (size === undefined && !isReady(body)) return replyAfterReads(call, facade, revision, body, reservation);
   scratch.reset();
   facade.writeHeader(scratch, revision);
-  const mustHold = reservation !== undefined && isShortOfSpace(call) && sizeOf(body) > UNCOUNTED_SIZE_MAX;
-  if (mustHold || !isSmall(body)) return replyWithParts(call, [scratch.finish(), ...body], reservation);
-  for (const part of body) scratch.raw(part as Uint8Array);
+  if (size === undefined || (reservation !== undefined && size > UNCOUNTED_SIZE_MAX && isShortOfSpace(call))) {
+    return replyWithParts(call, [scratch.finish(), ...body as readonly Part[]], reservation);
+  }
+  for (let i = 0; i < body.length; i++) scratch.raw(body[i] as Uint8Array);
   call.reply(scratch.view());
   reservation?.end();
 }
@@ -115,7 +117,7 @@ export function replyWithSmallRange(call: UnaryCall, facade: StateFacade, found:
 
 /** Responds with a whole message. */
 export function replyWithMessage(call: UnaryCall, message: Uint8Array): void {
-  if (isSmall([message])) call.reply(message);
+  if (message.length <= SMALL_PART_SIZE_MAX) call.reply(message);
   else replyWithParts(call, [message], undefined);
 }
 
@@ -149,9 +151,15 @@ function replyAfterReads(
   });
 }
 
-function isSmall(body: readonly Part[]): boolean {
-  for (const part of body) if (!(part instanceof Uint8Array) || part.length > SMALL_PART_SIZE_MAX) return false;
-  return true;
+/** Returns the size of a body whose parts are all encoded and small enough to be copied, or else undefined. */
+function smallSizeOf(body: readonly BodyPart[]): number | undefined {
+  let size = 0;
+  for (let i = 0; i < body.length; i++) {
+    const part = body[i];
+    if (!(part instanceof Uint8Array) || part.length > SMALL_PART_SIZE_MAX) return undefined;
+    size += part.length;
+  }
+  return size;
 }
 
 function replyWithParts(call: UnaryCall, parts: readonly Part[], responseBudget: Reservation | undefined): void {

@@ -1,6 +1,7 @@
 import type { DescMessage } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors/attempt.ts";
+import { copyBytes } from "../../base/memory/native_bytes.ts";
 import { WIRE_BYTES, WireError, WireReader, wireTag } from "../../base/varint.ts";
 import { KV, PutRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import { pathOf } from "../../transport/rpc/call/mod.ts";
@@ -33,10 +34,10 @@ export class RequestHeads {
   #keep(request: Uint8Array, isPut: boolean): Uint8Array {
     // The last byte holds the number of bytes copied.
     const head = this.#free.pop() ?? new Uint8Array(REQUEST_HEAD_SIZE + 1);
-    // Only the key of a put is copied, which takes 20 ns instead of 75.
+    // Only the key of a put is copied, since its value is never reported.
     const isShortKey = isPut && request[0] === KEY_TAG && request[1] < 0x80;
     const size = Math.min(request.length, isShortKey ? 2 + request[1] : REQUEST_HEAD_SIZE);
-    for (let i = 0; i < size; i++) head[i] = request[i];
+    copyBytes(request, 0, size, head, 0);
     head[REQUEST_HEAD_SIZE] = size;
     return head;
   }

@@ -53,7 +53,7 @@ export class PreparedWrite<OwnCall extends Call> {
     propose(
       this.#context,
       this.#demand,
-      operation === RaftOperation.PUT ? respondToPut : respond,
+      memory !== undefined && operation === RaftOperation.PUT ? respondToPut : respond,
       this.#tenants,
       memory,
     );
@@ -82,7 +82,7 @@ const respond: OnSettled<UnaryCall> = (result, call, facade, memory) => {
 
 /** Applying a put copies the previous record without reserving memory for it, so the memory is reserved here. */
 const respondToPut: OnSettled<UnaryCall> = (result, call, facade, memory) => {
-  const isHeld = memory === undefined || result instanceof RpcError || memory.tryHold(sizeOf(result.body));
+  const isHeld = result instanceof RpcError || memory!.tryHold(sizeOf(result.body));
   respond(isHeld ? result : RESPONSE_DROPPED, call, facade, memory);
 };
 

@@ -45,12 +45,8 @@ export function propose<OwnCall extends Call>(
   const settle: Settle = (outcome, error, objection) => {
     facade.endWrite(call, estimatedMs);
     tenants?.end();
-    onSettled(
-      objection instanceof NamespaceRefusal ? fromRefusal(objection) : resultOf(outcome, error),
-      call,
-      facade,
-      memory,
-    );
+    const isRefused = outcome === undefined && objection instanceof NamespaceRefusal;
+    onSettled(isRefused ? fromRefusal(objection) : resultOf(outcome, error), call, facade, memory);
   };
   const target = demand.isMaintenance ? facade.maintenance : facade;
   target.propose(

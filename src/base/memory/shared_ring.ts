@@ -8,6 +8,7 @@
  * position after it has copied the bytes, so the other one never sees half of them.
  */
 import { assert } from "../assert.ts";
+import { copyBytes } from "./native_bytes.ts";
 
 const WRITTEN = 0;
 const READ = 16;
@@ -41,8 +42,8 @@ export class SharedRing {
     const written = this.#head[WRITTEN];
     const start = written & this.size - 1;
     const first = Math.min(size, this.size - start);
-    this.#bytes.set(source.subarray(0, first), start);
-    if (first < size) this.#bytes.set(source.subarray(first, size));
+    copyBytes(source, 0, first, this.#bytes, start);
+    if (first < size) copyBytes(source, first, size, this.#bytes, 0);
     Atomics.store(this.#head, WRITTEN, written + size);
   }
 

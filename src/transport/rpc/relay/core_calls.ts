@@ -120,8 +120,7 @@ export class CoreUnaryCall extends CoreCall implements UnaryCall {
   start(method: UnaryMethod, request: Uint8Array): void {
     this.metrics.received(request.length);
     try {
-      const pending = method.handle(this, request);
-      if (pending instanceof Promise) pending.catch(this.#threw.bind(this));
+      method.handle(this, request)?.catch(this.#threw.bind(this));
     } catch (fault) {
       this.#threw(fault);
     }
