@@ -39,6 +39,8 @@ const DIRECTORY_MODE = 0o700;
 /** The backup's default work directory in a data directory, and its copy of the database while it uploads a base. */
 export const BACKUP_DIRECTORY_NAME = "backup";
 export const BASE_COPY_NAME = "base.db";
+/** The folder of a data directory in which auto TLS keeps its certificates. */
+export const CERTIFICATES_DIRECTORY_NAME = "fixtures";
 /** A member with `--cluster-peers` keeps this file in its data directory. */
 export const AUTOPILOT_RECORD_NAME = "autopilot.json";
 
@@ -134,7 +136,7 @@ export class DataDirectory {
 }
 
 /**
- * A refused start must leave no empty database, since a restore would then refuse the directory. The removal comes
+ * A refused start must leave no empty database, since etcdutl would then refuse to restore there. The removal comes
  * first, because the lock keeps other processes from putting files there meanwhile.
  */
 async function release(disk: Disk, database: Database, created: readonly string[]): Promise<void> {

@@ -22,7 +22,6 @@ import {
   writeMember,
 } from "./restored_member.ts";
 import { Buckets } from "./rewrite.ts";
-import { holdsNoMember } from "./staging.ts";
 
 type ReadState = (progress: FileProgress) => Promise<readonly BucketSource[]>;
 
@@ -44,7 +43,7 @@ export async function writeStateDirectory(
   using interruption = new RestoreInterruption(console);
   try {
     // Check the target directories first, because loading the state takes long.
-    await requireVacant(plan.dataDirectory, plan.walDirectory, holdsNoMember);
+    await requireVacant(plan.dataDirectory, plan.walDirectory);
     const buckets = Buckets.ofState(await interruption.race(readState(interruption.progress)));
     await writeMember({ ...plan, bump: bump(), parent: parent() }, buckets, console, interruption);
     return plan.dataDirectory;

@@ -54,7 +54,8 @@ import { hasSameFounders, KEPT_ID_WARNING } from "./kept_id.ts";
 import { ETCD_TOKEN, raisedToken } from "./new_history.ts";
 import type { Buckets } from "./rewrite.ts";
 import { mainRevision, revisionKey } from "./schema.ts";
-import { isVacant, StagedDirectory } from "./staging.ts";
+import { StagedDirectory } from "./staging.ts";
+import { holdsNoMember, isVacant } from "./vacancy.ts";
 
 const AUTH_REVISION_KEY = "authRevision";
 const UNKNOWN_PARENT: Parent = { history: { clusterId: "", marks: {}, ancestors: [] }, ranges: [] };
@@ -121,11 +122,11 @@ export class RestoreInterruption extends Interruption {
   }
 }
 
-/** Throws a CommandError unless both directories are missing or empty. */
-export async function requireVacant(dataDirectory: string, walDirectory: string, isFree = isVacant): Promise<void> {
+/** Throws a CommandError if either directory holds a member's data, or is in use. */
+export async function requireVacant(dataDirectory: string, walDirectory: string): Promise<void> {
   const dangling = await danglingLinkOn(dataDirectory) ?? await danglingLinkOn(walDirectory);
   if (dangling !== undefined) throw failed(dangling);
-  if (!await isFree(dataDirectory)) {
+  if (!await holdsNoMember(dataDirectory)) {
     throw failed(`data-dir ${JSON.stringify(dataDirectory)} not empty or could not be read`);
   }
   if (walDirectory === "") return;

@@ -9,40 +9,8 @@
 import * as fs from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { canonicalPath, copyOwner, systemDisk } from "../../io/system/mod.ts";
-import { AUTOPILOT_RECORD_NAME, LOST_AND_FOUND } from "../../storage/data_directory.ts";
 import { randomSuffix } from "./data_directory.ts";
-
-/** Matches the temporary directory that a killed restore leaves inside its target. */
-const ABANDONED = /^restore\.restore-[0-9a-f]+$/;
-
-/** Whether `path` can be the target of a `StagedDirectory`: it is missing, or a directory without data. */
-export async function isVacant(path: string): Promise<boolean> {
-  try {
-    const stat = await systemDisk.stat(path);
-    if (stat === undefined) return true;
-    return stat.isDirectory &&
-      (await systemDisk.list(path)).every((name) => name === LOST_AND_FOUND || ABANDONED.test(name));
-  } catch {
-    return false;
-  }
-}
-
-/**
- * Like `isVacant`, but also accepts plain files, such as the audit log of a member that has waited for a restore. They
- * stay where they are. The autopilot's record is not accepted, since it would give the restored data another identity.
- */
-export async function holdsNoMember(path: string): Promise<boolean> {
-  if (await isVacant(path)) return true;
-  try {
-    for (const name of await systemDisk.list(path)) {
-      if (name === LOST_AND_FOUND || ABANDONED.test(name)) continue;
-      if (name === AUTOPILOT_RECORD_NAME || (await systemDisk.stat(join(path, name)))?.isDirectory) return false;
-    }
-    return true;
-  } catch {
-    return false;
-  }
-}
+import { removeUnusedMember } from "./vacancy.ts";
 
 export class StagedDirectory {
   /** The temporary directory, which the caller fills and syncs. */
@@ -75,6 +43,7 @@ export class StagedDirectory {
     await copyOwner(this.#target, this.path);
     // Move the folder "member" last. If it appeared before a separate WAL, it would look like that of a new member.
     const names = (await systemDisk.list(this.path)).sort((a, b) => Number(a === "member") - Number(b === "member"));
+    if (names.includes("member")) await removeUnusedMember(this.#target);
     for (const name of names) await this.#move(join(this.path, name), join(this.#target, name));
     await systemDisk.removeDirectory(this.path);
   }

@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { MinimalVersion } from "../../../src/cli/utl/log_version.ts";
 import { InternalRaftRequestSchema } from "../../../src/gen/etcdserverpb/raft_internal_pb.ts";
@@ -22,6 +22,7 @@ import { systemClock, systemDisk } from "../../../src/io/system/mod.ts";
 import { memberFromJson } from "../../../src/cluster/membership/mod.ts";
 import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
 import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
+import { DataDirectory } from "../../../src/storage/data_directory.ts";
 import { findSnapshot, Wal } from "../../../src/storage/wal/mod.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { runTool } from "../tool.ts";
@@ -141,7 +142,7 @@ test("the log may be elsewhere", async () => {
   expect(readdirSync(walPath)).toEqual(["0000000000000000-0000000000000000.wal"]);
 });
 
-test("an empty directory is taken, one with something in it is not", async () => {
+test("an empty directory is taken, a member's is not", async () => {
   mkdirSync(target);
   await restore();
   expect(readdirSync(target)).toEqual(["member"]);
@@ -149,6 +150,46 @@ test("an empty directory is taken, one with something in it is not", async () =>
     code: 1,
     error: `Error: data-dir ${JSON.stringify(target)} not empty or could not be read\n`,
   });
+});
+
+/** Creates a file under `target`, which holds `text`. */
+function leave(name: string, text: string): string {
+  const path = join(target, name);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, text);
+  return path;
+}
+
+test("what a stopped start has left is no obstacle, and its files stay", async () => {
+  const kept = ["audit.log", "fixtures/peer/key.pem"].map((name) => leave(name, "kept"));
+  const database = leave("member/snap/db", "");
+  mkdirSync(join(target, "logs"));
+  await restore();
+  expect(kept.map((path) => readFileSync(path, "utf8"))).toEqual(["kept", "kept"]);
+  expect(readFileSync(database).length).toBeGreaterThan(0);
+});
+
+test.each([
+  ["member/snap/db", "data"],
+  ["member/snap/0000000000000006.snap.db", ""],
+  ["member/wal/0000000000000000-0000000000000000.wal", ""],
+  ["member", ""],
+  ["0000000000000000-0000000000000000.wal", ""],
+  ["db", ""],
+  ["autopilot.json", "{}"],
+  ["other/file", ""],
+])("a directory with %s is refused", async (name, text) => {
+  const path = leave(name, text);
+  expect((await runTool(["snapshot", "restore", snapshot, "--data-dir", target])).error).toContain("not empty");
+  expect(readFileSync(path, "utf8")).toBe(text);
+});
+
+test("the directory of a member that runs without data is refused", async () => {
+  const running = await DataDirectory.open(systemDisk, { path: target, walPath: "", log: silentLogger });
+  const { error } = await runTool(["snapshot", "restore", snapshot, "--data-dir", target]);
+  expect(readdirSync(join(target, "member", "snap"))).toEqual(["db"]);
+  await running.close();
+  expect(error).toContain("not empty");
 });
 
 test("what fails half-way leaves nothing, also of the directories on the way", async () => {
