@@ -1,7 +1,8 @@
 /** Handles SIGHUP: reopens the log files, and reloads the settings that can change in a running server. */
 import { isDeepStrictEqual } from "node:util";
+import { type Condition, condition } from "../base/conditions/condition.ts";
 import type { Config } from "./config.ts";
-import { FLAGS, type Settings } from "./flags/mod.ts";
+import { FLAGS, LOSABLE_FLAGS, SENSITIVE_FLAGS, type Settings } from "./flags/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 
 export interface Configured {
@@ -22,6 +23,8 @@ export class LiveConfig {
   isFailing = false;
   readonly #parts: ReloadParts;
   #current: Configured;
+  /** The flags whose reloaded values take effect only after a restart. */
+  #waiting: readonly string[] = [];
 
   constructor(parts: ReloadParts) {
     this.#parts = parts;
@@ -30,6 +33,14 @@ export class LiveConfig {
 
   get atStart(): Configured {
     return this.#parts.start;
+  }
+
+  /** Reports the settings about access, TLS, auditing or the backup that wait for a restart. */
+  get conditions(): Condition[] {
+    const settings = this.#waiting.filter((name) => SENSITIVE_FLAGS.includes(name));
+    if (settings.length === 0) return [];
+    const isProtection = settings.some((name) => LOSABLE_FLAGS.includes(name));
+    return [condition(isProtection ? "PROTECTION_PENDING" : "SETTING_PENDING", { settings })];
   }
 
   get warningUnaryMs(): number {
@@ -67,6 +78,7 @@ export class LiveConfig {
       if (!logged.some((known) => isDeepStrictEqual(known, [level, message, fields]))) log[level](message, fields);
     }
     this.#current = next;
+    this.#waiting = waiting;
     log.setLevel(next.config.logLevel);
     log.info("reloaded the configuration", { changed });
     if (waiting.length > 0) log.warn("changed settings take effect only after a restart", { settings: waiting });

@@ -204,6 +204,7 @@ export async function startServer(
           ...processConditions({ ...watched(), ...state, frontStall, certificates, backup: backup?.statistics }),
           ...new Map(files.map((one) => [JSON.stringify([one.code, one.facts]), one])).values(),
           ...authentication.conditions,
+          ...live.conditions,
           ...keyConditions(),
           ...security.client?.publicNameConditions() ?? [],
           ...pilot?.conditions ?? [],
@@ -331,8 +332,8 @@ async function mayFoundOverBackup({ config, piloted }: MemberStart): Promise<boo
 async function startMember(start: MemberStart): Promise<Member> {
   const { config, live, log, transport, statistics, onFatal, piloted, access } = start;
   const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
-  // This may wait for the backup until the process is killed. An open directory would then keep its empty database
-  // file, and a restore would refuse it.
+  // This may wait for the backup until the process is killed. An open directory would be locked meanwhile, and a
+  // restore would refuse it.
   const early = await mayFoundOverBackup(start) ? await originOf(start) : undefined;
   return await Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,

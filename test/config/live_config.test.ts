@@ -60,6 +60,22 @@ test("what can change in a running server changes, and the log names what waits 
   ]);
 });
 
+test("a sensitive setting that waits for a restart is a condition until its change is undone", async () => {
+  let file = "";
+  const readAgain = async () => configuredBy(file);
+  const live = new LiveConfig({ start: configuredBy(""), log: recorder().log, readAgain });
+  const after = async (text: string) => {
+    file = text;
+    await live.reload();
+    return live.conditions;
+  };
+  const pending = [{ code: "PROTECTION_PENDING", effect: "lapse", facts: { settings: ["client-crl-file"] } }];
+  expect(await after("name: b\nclient-crl-file: crl.pem")).toMatchObject(pending);
+  expect(await after("log-level: loud")).toMatchObject(pending);
+  expect(await after("auth-token-ttl: 60")).toMatchObject([{ code: "SETTING_PENDING", severity: "warning" }]);
+  expect(await after("name: b")).toEqual([]);
+});
+
 test("a file with a mistake in it changes nothing", async () => {
   const { log, told } = recorder();
   let file = "log-level: loud\n";

@@ -24,6 +24,7 @@ type Rows = Readonly<Record<string, Row>>;
 
 const DISK = "[: the database has {availableBytes} and needs {neededBytes}][; its volume has {freeBytes} free]";
 const MEMORY = "[: keys and history take {usedBytes} of {limitBytes}]";
+const RESTART_REMEDY = "restart the member, or undo the change and send SIGHUP again";
 const KEPT_REMEDY = "[wait for the backup or the snapshot transfer that holds {keptBytes}; if it recurs, ]";
 const DISK_REMEDY =
   `${KEPT_REMEDY}remove other files from the volume of the data directory, enlarge it, or delete keys and compact`;
@@ -261,6 +262,12 @@ export const MEMBER_ROWS = {
     "cannot load a changed key or certificate file[ ({files})], so it keeps the previous contents, and could not start again",
     "correct or restore the file, which it then reloads; its log names the fault",
   ],
+  PROTECTION_PENDING: [
+    "lapse",
+    "has reloaded a changed protection that is not in effect[: {settings}]",
+    RESTART_REMEDY,
+  ],
+  SETTING_PENDING: ["warning", "has reloaded a changed setting that is not in effect[: {settings}]", RESTART_REMEDY],
   RELOAD_FAILING: [
     "warning",
     "could not reload its configuration, so it keeps its settings, and could not start again",

@@ -34,4 +34,4 @@ export type { Doubt } from "./verdicts.ts";
 
 /** Imports the configuration file reader on demand, since only a member with such a file needs the YAML parser. */
 export const loadFileReader = (): Promise<typeof import("./file.ts")> => import("./file.ts");
-export { LOSABLE_FLAGS, PROTECTION_FLAGS } from "./verdicts.ts";
+export { LOSABLE_FLAGS, PROTECTION_FLAGS, SENSITIVE_FLAGS } from "./verdicts.ts";
