@@ -34,6 +34,7 @@ import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.t
 import { missingCredentialProblem, openAddressProblem } from "./authentication/mod.ts";
 import { awaitPlacement, findPlace } from "./autopilot/mod.ts";
 import { defaultToDataVolume, markImageDefaults, orImageDefaults, withoutOverriddenDefaults } from "./container.ts";
+import { securityProblem } from "./security.ts";
 import { serve } from "./serve.ts";
 import { versionText } from "./version.ts";
 
@@ -95,6 +96,8 @@ export async function run(
       if (short !== undefined) log.warn(`the member ${short.text}`, { remedy: short.remedy });
       const unusable = start.config.provider && keyFileProblem(start.config.provider);
       if (unusable !== undefined) log.warn(unusable, { path: start.config.provider!.keys });
+      const refused = await securityProblem(start.config);
+      if (refused !== undefined) log.warn(`the member refuses to start: ${refused}`);
       warnOfRefusals(start, environment, log);
       print(1, configText(start.settings));
       return 0;

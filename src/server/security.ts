@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { isWildcardHost } from "../base/addresses.ts";
 import { utf8 } from "../base/bytes.ts";
 import { writeAtomically } from "../io/atomic_file.ts";
+import { type Logger, silentLogger } from "../io/log.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { systemClock, systemDisk } from "../io/system/mod.ts";
 import type { ClusterMember, MemberUrl } from "../cluster/membership/mod.ts";
@@ -17,6 +18,7 @@ import {
   Security,
   warnOfUnsupportedSuites,
 } from "../transport/tls/mod.ts";
+import { CERTIFICATES_DIRECTORY_NAME } from "../storage/data_directory.ts";
 import type { Config, PortSecurity } from "../config/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 
@@ -33,13 +35,46 @@ export async function openSecurity(
   log: ProcessLogger,
   onRefused?: (refused: RefusedHandshake) => void,
 ): Promise<ServerSecurity> {
-  const clientUrls = [...config.listenClientUrls, ...config.listenClientHttpUrls];
-  const { listenMetricsUrls } = config;
+  const clientUrls = clientUrlsOf(config);
   const client = await withCertificate(config.clientSecurity, "client", clientUrls, config, log);
   const peer = await withCertificate(config.peerSecurity, "peer", config.listenPeerUrls, config, log);
   warnOfUnsupportedSuites(client.cipherSuites, log);
   tellOfIgnored(client, clientUrls, "client", log);
   tellOfIgnored(peer, config.listenPeerUrls, "peer", log);
+  const security = await openPorts(config, client, peer, log, onRefused);
+  security.client?.watchFiles();
+  security.peer.watchFiles();
+  security.client?.checkOwnCertificates(secureHosts(config.advertiseClientUrls));
+  if (config.listenPeerUrls.some(({ scheme }) => isSecureScheme(scheme))) {
+    security.peer.checkOwnCertificates(secureHosts(config.initialAdvertisePeerUrls));
+  }
+  if (config.secretFile !== "") tellOfSecret(config, security, log);
+  return security;
+}
+
+/** Returns why a start would refuse the TLS settings or their files, if it would. It generates no certificate. */
+export async function securityProblem(config: Config): Promise<string | undefined> {
+  const planned = (options: PortSecurity, port: "client" | "peer"): PortSecurity =>
+    generatesCertificate(options) ? asSelfSigned(options, port, silentLogger) : options;
+  try {
+    const [client, peer] = [planned(config.clientSecurity, "client"), planned(config.peerSecurity, "peer")];
+    for (const port of Object.values(await openPorts(config, client, peer, silentLogger))) port?.close();
+    return undefined;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+/** Reads the files of both ports. Throws if one is unusable, or if a URL with TLS has no certificate. */
+async function openPorts(
+  config: Config,
+  client: PortSecurity,
+  peer: PortSecurity,
+  log: Logger,
+  onRefused?: (refused: RefusedHandshake) => void,
+): Promise<ServerSecurity> {
+  const clientUrls = clientUrlsOf(config);
+  const { listenMetricsUrls } = config;
   for (const url of config.listenPeerUrls) {
     if (!isSecureScheme(url.scheme) || hasCertificate(peer)) continue;
     throw new Error(`cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`);
@@ -53,20 +88,16 @@ export async function openSecurity(
   if (listenMetricsUrls.some(({ scheme }) => isSecureScheme(scheme)) && !hasCertificate(client)) {
     throw new Error("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
   }
-  const security = {
+  return {
     client: [...clientUrls, ...listenMetricsUrls].some(({ scheme }) => isSecureScheme(scheme))
       ? await Security.open(client, log, "client", onRefused)
       : undefined,
     peer: await Security.open(peer, log, "peer", onRefused),
   };
-  security.client?.watchFiles();
-  security.peer.watchFiles();
-  security.client?.checkOwnCertificates(secureHosts(config.advertiseClientUrls));
-  if (config.listenPeerUrls.some(({ scheme }) => isSecureScheme(scheme))) {
-    security.peer.checkOwnCertificates(secureHosts(config.initialAdvertisePeerUrls));
-  }
-  if (config.secretFile !== "") tellOfSecret(config, security, log);
-  return security;
+}
+
+function clientUrlsOf({ listenClientUrls, listenClientHttpUrls }: Config): MemberUrl[] {
+  return [...listenClientUrls, ...listenClientHttpUrls];
 }
 
 /**
@@ -83,8 +114,12 @@ export function expiriesOf(
   return [...client?.expiries() ?? [], ...arePeersVerified ? peer.expiries() : []];
 }
 
-function hasCertificate({ certificateFile, secret }: PortSecurity): boolean {
-  return certificateFile !== "" || secret !== undefined;
+function hasCertificate({ certificateFile, secret, isSelfSigned }: PortSecurity): boolean {
+  return certificateFile !== "" || secret !== undefined || isSelfSigned;
+}
+
+function generatesCertificate({ isAuto, certificateFile, keyFile }: PortSecurity): boolean {
+  return isAuto && certificateFile === "" && keyFile === "";
 }
 
 function tellOfSecret(config: Config, { client, peer }: ServerSecurity, log: ProcessLogger): void {
@@ -134,15 +169,14 @@ async function withCertificate(
   { dataDir, selfSignedCertValidity }: Config,
   log: ProcessLogger,
 ): Promise<PortSecurity> {
-  if (!options.isAuto) return options;
-  if (options.certificateFile !== "" || options.keyFile !== "") {
-    log.warn(`ignoring ${port} auto TLS since certs given`);
+  if (!generatesCertificate(options)) {
+    if (options.isAuto) log.warn(`ignoring ${port} auto TLS since certs given`);
     return options;
   }
   if (selfSignedCertValidity === 0) throw new Error("selfSignedCertValidity is invalid,it should be greater than 0");
   const hosts = urls.map(({ host }) => host);
   const { certificateFile, keyFile } = await ownCertificate(
-    resolve(dataDir, "fixtures", port),
+    resolve(dataDir, CERTIFICATES_DIRECTORY_NAME, port),
     hosts,
     selfSignedCertValidity,
     log,
@@ -153,13 +187,16 @@ async function withCertificate(
     "sha256-fingerprint": new X509Certificate(readFileSync(certificateFile)).fingerprint256,
   }, "notable");
   return {
-    ...(port === "peer" ? withoutPeerVerification(options, log) : options),
+    ...asSelfSigned(options, port, log),
     certificateFile,
     keyFile,
     clientCertificateFile: certificateFile,
     clientKeyFile: keyFile,
-    isSelfSigned: true,
   };
+}
+
+function asSelfSigned(options: PortSecurity, port: "client" | "peer", log: Logger): PortSecurity {
+  return { ...(port === "peer" ? withoutPeerVerification(options, log) : options), isSelfSigned: true };
 }
 
 /** Returns the files of a self-signed certificate. If they are missing, generates one for `hosts` and `years`. */
@@ -186,7 +223,7 @@ export async function ownCertificate(
  * Drops the options that verify peer certificates. No CA has signed auto TLS certificates, so the members could
  * otherwise never connect. etcd drops the same options, but silently.
  */
-function withoutPeerVerification(options: PortSecurity, log: ProcessLogger): PortSecurity {
+function withoutPeerVerification(options: PortSecurity, log: Logger): PortSecurity {
   const { requiresCertificate, caFile, revocationFile, commonNames, hostNames } = options;
   const hasNames = commonNames.length > 0 || hostNames.length > 0;
   if (!requiresCertificate && caFile === "" && revocationFile === "" && !hasNames) return options;

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { makeConfig } from "../../src/config/config.ts";
 import { parseArguments, Settings } from "../../src/config/flags/mod.ts";
 import type { ClusterMember } from "../../src/cluster/membership/mod.ts";
-import { expiriesOf, openSecurity } from "../../src/server/security.ts";
+import { expiriesOf, openSecurity, securityProblem } from "../../src/server/security.ts";
 import type { ProcessLogger } from "../../src/observability/log/mod.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 
@@ -89,4 +89,19 @@ test("a peer certificate has an expiry only if a peer may verify it", async () =
   expect(await countOf(files, "http://b:2380")).toBe(0);
   expect(await countOf(files, "https://b:2380")).toBe(1);
   expect(await countOf([...SECURE, "--auto-tls"])).toBe(1);
+});
+
+test("a check finds the problem of each file for which a start is refused, and writes nothing", async () => {
+  expect(await securityProblem(configOf(...SECURE, "--auto-tls", "--peer-auto-tls", "--peer-crl-file=ignored")))
+    .toBeUndefined();
+  expect(readdirSync(directory)).toEqual([]);
+  const damaged = join(directory, "damaged.pem");
+  writeFileSync(damaged, "-----BEGIN X509 CRL-----\n");
+  expect(await securityProblem(configOf(`--peer-crl-file=${damaged}`))).toStartWith(`${damaged}: `);
+  for (const flags of [["client-crl-file"], ["peer-crl-file"], ["trusted-ca-file"], ["cert-file", "key-file"]]) {
+    const args = [...SECURE, "--auto-tls", ...flags.map((flag) => `--${flag}=${damaged}`)];
+    const problem = await securityProblem(configOf(...args));
+    expect(problem).toBeString();
+    await expect(open(...args)).rejects.toThrow(problem);
+  }
 });

@@ -1,4 +1,5 @@
 import { attempt } from "../../base/errors/attempt.ts";
+import { reading as naming } from "../../base/errors/reading.ts";
 import { assert } from "../../base/assert.ts";
 import type { Condition } from "../../base/conditions/condition.ts";
 import { timeText } from "../../base/text/time_text.ts";
@@ -189,7 +190,8 @@ export class Security {
     this.#caBundle = watchCaBundle(caFile, onBroken, { reading, contents: contents.caBundle });
     if (revocationFile !== "") {
       const earlier = { contents: contents.revoked };
-      this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), onBroken, earlier);
+      const read = ([file]: readonly Uint8Array[]) => naming(revocationFile, () => readRevocationList(file));
+      this.#revoked = new WatchedFiles([revocationFile], read, onBroken, earlier);
     }
     // Build the settings here, so that a missing CA fails at startup and not at the first handshake.
     const pair = this.#serverPair;
