@@ -12,8 +12,17 @@ export function isWildcardHost(host: string): boolean {
 
 /** Whether an endpoint ("host:port", a URL, or a Unix socket's URL) is one that only this machine can reach. */
 export function isLoopbackEndpoint(endpoint: string): boolean {
-  if (/^unixs?:/.test(endpoint)) return true;
-  return isLoopbackHost(/^(?:[a-z]+:\/\/)?(\[[^\]]*\]|[^:/]*)/.exec(endpoint)![1]);
+  return isSocketEndpoint(endpoint) || isLoopbackHost(hostOfEndpoint(endpoint));
+}
+
+/** Whether an endpoint is a Unix socket's URL. */
+export function isSocketEndpoint(endpoint: string): boolean {
+  return /^unixs?:/.test(endpoint);
+}
+
+/** Returns the host of "host:port" or of a URL, in a form that is the same for all its spellings. */
+export function hostOfEndpoint(endpoint: string): string {
+  return canonical(/^(?:[a-z]+:\/\/)?(\[[^\]]*\]|[^:/]*)/.exec(endpoint)![1]);
 }
 
 /** Returns the host in lower case, and an IPv6 address in its shortest form within brackets. */

@@ -3,7 +3,7 @@
 import { realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { isLoopbackEndpoint } from "../../base/addresses.ts";
+import { hostOfEndpoint, isLoopbackEndpoint, isSocketEndpoint, isWildcardHost } from "../../base/addresses.ts";
 import { attempt } from "../../base/errors/attempt.ts";
 import { SLIPS } from "../../terminal/command_line/mod.ts";
 import { checkUnknown, type Environment, ignore, neededFlagOf, variableName, variableNames } from "./environment.ts";
@@ -78,14 +78,28 @@ function isLost({ name, kind }: Flag, { setting, value }: Given, settings: Setti
   if (kind !== "urls" || !name.startsWith("listen-")) return false;
   const urls = value as readonly string[];
   // Packages set the variables of listeners to loopback addresses, so only a flag counts as a restriction.
-  if (
-    setting === `--${name}` && urls.length > 0 && urls.every(isLoopbackEndpoint) &&
-    !settings.list(name).every(isLoopbackEndpoint)
-  ) return true;
+  const isUncovered = (listener: string): boolean => !urls.some((url) => covers(url, listener));
+  if (setting === `--${name}` && urls.length > 0 && listenersOf(name, settings).some(isUncovered)) return true;
   // A listener's scheme decides whether it has TLS. With a secret, the default listeners have it too.
   if (settings.isSet("secret-file")) return false;
   const hasTls = (url: string): boolean => /^(?:https|unixs):/.test(url);
   return urls.some(hasTls) && settings.list(name).some((url) => !hasTls(url) && !urls.includes(url));
+}
+
+/** Returns the URLs on which the file makes the member listen. etcd's defaults on localhost do not count. */
+function listenersOf(name: string, settings: Settings): readonly string[] {
+  if (settings.isSet(name)) return settings.list(name);
+  // `--cluster-peers` chooses an address later, which may be any.
+  const isChosen = settings.isSet("cluster-peers") && ["listen-client-urls", "listen-peer-urls"].includes(name);
+  return isChosen ? ["http://0.0.0.0"] : [];
+}
+
+/** Whether `url` allows the address of `listener`. Ports do not count, since an image's flag cannot know the file's. */
+function covers(url: string, listener: string): boolean {
+  if (isSocketEndpoint(url)) return isSocketEndpoint(listener);
+  const host = hostOfEndpoint(url);
+  if (host === "" || isWildcardHost(host)) return true;
+  return isLoopbackEndpoint(listener) ? isLoopbackEndpoint(url) : host === hostOfEndpoint(listener);
 }
 
 /** One file can have several paths, and the order of a list has no effect. */

@@ -49,6 +49,10 @@ test.each<[string, string[], Record<string, string>, string]>([
     "urls",
   ],
   ["listen-client-urls: http://0.0.0.0:2379", ["--listen-client-urls=http://127.0.0.1:2379"], {}, "listen-client-urls"],
+  ["listen-client-urls: http://0.0.0.0:2379", ["--listen-client-urls=http://10.0.0.1:2379"], {}, "listen-client-urls"],
+  ["listen-peer-urls: http://10.0.0.1:1,http://10.0.0.2:1", ["--listen-peer-urls=http://10.0.0.1:1"], {}, "peer-urls"],
+  ["listen-metrics-urls: http://localhost:1", ["--listen-metrics-urls=unix://a:0"], {}, "listen-metrics-urls"],
+  ["cluster-peers: a,b,c", ["--listen-client-urls=http://127.0.0.1:2379"], {}, "listen-client-urls"],
   ["", [], { ETCD_CLIENT_CERT_AUTH: "yes" }, "ETCD_CLIENT_CERT_AUTH is ignored"],
 ])("the file %j refuses %j and %j", (file, args, environment, text) => {
   expect(() => start(file, args, environment)).toThrow(text);
@@ -65,6 +69,11 @@ test.each<[string, string, string[], Record<string, string>]>([
   }],
   ["Debian's unit", "name: a", [], { ETCD_NAME: "host", ETCD_DATA_DIR: "/var/lib/etcd/default" }],
   ["an image's listener", "name: a", ["--listen-client-urls=http://0.0.0.0:2379"], {}],
+  ["a wildcard", "listen-client-urls: http://[::]:1,unix://a:0", ["--listen-client-urls=http://0.0.0.0:2379"], {}],
+  ["the same addresses", "listen-peer-urls: http://[fd00::1]:1,http://localhost:1", [
+    "--listen-peer-urls=http://127.0.0.1:1,http://[FD00:0::1]:1",
+  ], {}],
+  ["a listener that the file leaves on localhost", "name: a", ["--listen-peer-urls=http://10.0.0.1:2380"], {}],
   ["an image's defaults", "client-transport-security: { client-cert-auth: true }", [], {
     ETCD_CLIENT_CERT_AUTH: "false",
     ETCD_AUTO_TLS: "false",
