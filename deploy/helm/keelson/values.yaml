@@ -135,6 +135,7 @@ podSecurityContext:
 
 # Further flags, such as --auto-compaction-retention=1h. Each replaces the chart's flag of the same name.
 extraArgs: []
+# Further variables. Each replaces an earlier one of the same name, also the chart's, and $(NAME) gets the new value.
 extraEnv: []
 # For example a private CA, with AWS_CA_BUNDLE in extraEnv or --auth-oidc-ca-file in extraArgs.
 # A mount at /tmp replaces the emptyDir in which commands unpack the backup. Every pod mounts it, so use an ephemeral

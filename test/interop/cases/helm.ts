@@ -126,6 +126,17 @@ async function expectEachVariableOnce(release: Release): Promise<void> {
   const extraEnv = [{ name: "A", value: "1" }, own, { name: "A", value: "2" }];
   const [{ env }] = (await statefulSetOf(release, { extraEnv })).spec.template.spec.containers;
   deepStrictEqual(env?.filter(({ name }) => name === "A" || name === own.name), extraEnv.slice(1));
+  const secret = "KEELSON_SECRET_FILE";
+  const references: [given: string[], rendered: string[]][] = [
+    [[`B=$(${secret})`, `${secret}=/x`], [`${secret}=/x`, `B=$(${secret})`]],
+    [["A=/x", `${secret}=$(A)/s`], ["A=/x", `${secret}=$(A)/s`]],
+    [["A=1", "B=$(A)", "A=$(A)2$$(A)"], [`${secret}=/etc/keelson/secret/secret`, "A=12$$(A)", "B=$(A)"]],
+  ];
+  for (const [given, rendered] of references) {
+    const extraEnv = given.map((text) => text.split("=")).map(([name, value]) => ({ name, value }));
+    const [{ env }] = (await statefulSetOf(release, { extraEnv })).spec.template.spec.containers;
+    deepStrictEqual(env?.flatMap(({ name, value }) => value === undefined ? [] : `${name}=${value}`), rendered);
+  }
 }
 
 async function expectReadinessTiming(release: Release): Promise<void> {

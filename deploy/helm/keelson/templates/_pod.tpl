@@ -51,15 +51,7 @@ spec:
         - {{ quote . }}
         {{- end }}
       env:
-        {{- /* The last variable of a name replaces earlier ones, because server-side apply refuses a repeated name. */}}
-        {{- $variables := concat (include "keelson.variables" . | fromYamlArray) (.Values.extraEnv | default list) }}
-        {{- $last := dict }}
-        {{- range $position, $variable := $variables }}{{ $_ := set $last $variable.name $position }}{{ end }}
-        {{- range $position, $variable := $variables }}
-        {{- if eq (get $last $variable.name) $position }}
-        {{- toYaml (list $variable) | nindent 8 }}
-        {{- end }}
-        {{- end }}
+        {{- include "keelson.environment" . | nindent 8 }}
       {{- with .Values.backup.credentialsSecret }}
       envFrom:
         - secretRef: { name: {{ quote . }} }
@@ -265,6 +257,45 @@ true
 - name: KEELSON_FRONT_THREADS_AUTO_BYTES
   valueFrom: { resourceFieldRef: { resource: requests.memory, divisor: "1" } }
 {{- end }}
+{{- end -}}
+
+{{/*
+The chart's variables and extraEnv, with each name once, because server-side apply refuses a repeated name. $(NAME) finds
+only earlier variables, so a replacement takes the place of what it replaces, unless it refers to a later variable.
+*/}}
+{{- define "keelson.environment" -}}
+{{- $names := list -}}
+{{- $byName := dict -}}
+{{- range concat (include "keelson.variables" . | fromYamlArray) (.Values.extraEnv | default list) -}}
+{{- $variable := deepCopy . -}}
+{{- $name := .name -}}
+{{- with get $byName $name -}}
+{{- $own := printf "$(%s)" $name -}}
+{{- $value := toString $variable.value -}}
+{{- if contains $own (replace "$$" "" $value) -}}
+{{- if .valueFrom }}{{ fail (printf "extraEnv: %s refers to the variable that it replaces: rename it" $name) }}{{ end -}}
+{{- $replaced := .value | default "" | toString -}}
+{{- $parts := list -}}
+{{- range splitList "$$" $value }}{{ $parts = append $parts (replace $own $replaced .) }}{{ end -}}
+{{- $_ := set $variable "value" (join "$$" $parts) -}}
+{{- end -}}
+{{- $isLater := false -}}
+{{- $moves := false -}}
+{{- $user := "" -}}
+{{- range $names -}}
+{{- if and $isLater (contains (printf "$(%s)" .) (replace "$$" "" $value)) }}{{ $moves = true }}{{ end -}}
+{{- if and $isLater (contains $own (replace "$$" "" (toString (get $byName .).value))) }}{{ $user = . }}{{ end -}}
+{{- if eq . $name }}{{ $isLater = true }}{{ end -}}
+{{- end -}}
+{{- if and $moves $user }}{{ fail (printf "extraEnv: %s refers to %s, so list it after that" $user $name) }}{{ end -}}
+{{- if $moves }}{{ $names = without $names $name }}{{ end -}}
+{{- end -}}
+{{- if not (has $name $names) }}{{ $names = append $names $name }}{{ end -}}
+{{- $_ := set $byName $name $variable -}}
+{{- end -}}
+{{- $variables := list -}}
+{{- range $names }}{{ $variables = append $variables (get $byName .) }}{{ end -}}
+{{- toYaml $variables -}}
 {{- end -}}
 
 {{/* The election timeout that extraArgs or extraEnv sets, rounded up to seconds. */}}
