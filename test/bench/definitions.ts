@@ -41,8 +41,9 @@ export interface Scale {
   readonly callsPerKind: number;
   /** Seconds of each warm-up and measurement in the rows threads-*. */
   readonly threadSeconds: number;
-  /** Puts of each row cores-*-put. The other loads of those rows are proportional to it. */
-  readonly coresTotal: number;
+  /** Seconds for which each row cores-* counts its running load, and the puts of the row of watch events. */
+  readonly coresSeconds: number;
+  readonly coresPuts: number;
   /** Seconds of each measurement in the rows protocols-* and client-gets. Their warm-ups are proportional to it. */
   readonly protocolSeconds: number;
   /** Tenants of the row fleet-tenants, and the seconds for which it adds more. */
@@ -84,7 +85,8 @@ export const FULL: Scale = {
   leases: 50_000,
   callsPerKind: 600,
   threadSeconds: 3.5,
-  coresTotal: 12_000,
+  coresSeconds: 8,
+  coresPuts: 600,
   protocolSeconds: 2,
   tenants: 2000,
   addingSeconds: 15,
@@ -119,7 +121,8 @@ export const SMOKE: Scale = {
   leases: 2000,
   callsPerKind: 30,
   threadSeconds: 0.5,
-  coresTotal: 4000,
+  coresSeconds: 3,
+  coresPuts: 200,
   protocolSeconds: 0.5,
   tenants: 50,
   addingSeconds: 1,
