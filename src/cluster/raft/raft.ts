@@ -102,8 +102,8 @@ export class Raft {
    * committed an entry in its term.
    */
   get canReadAlone(): boolean {
-    const { role, isOnlyVoter, hasCommittedInTerm } = this.#state;
-    return role === "leader" && isOnlyVoter && hasCommittedInTerm;
+    const state = this.#state;
+    return state.role === "leader" && state.isOnlyVoter && state.hasCommittedInTerm;
   }
 
   /**
