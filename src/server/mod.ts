@@ -6,9 +6,9 @@
  * exit code: 2 where Go's flag package would give it, 1 otherwise.
  *
  * Read: command, container, data_directory, serve (start_fields), server (initial_cluster, join/, autopilot/,
- * moved_member, peer_port, networks, unsafe_disk, security, access, authentication/, descriptors, client_port, thread_counts, fronts/,
- * backup/, conditions, operations, process_vars, console_page), signals, ready, banner, version. The gRPC proxy
- * and the TCP gateway, which run as processes of their own, are in proxy/.
+ * moved_member, peer_port, networks, unsafe_disk, security, access, authentication/, descriptors, client_port,
+ * thread_counts, fronts/, stages/, backup/, conditions, operations, process_vars, console_page), signals, ready, banner,
+ * version. The gRPC proxy and the TCP gateway, which run as processes of their own, are in proxy/.
  */
 
 export { usersFileMetrics } from "./authentication/mod.ts";
@@ -22,4 +22,5 @@ export { processVars } from "./process_vars.ts";
 export { tellReady } from "./ready.ts";
 export { ownCertificate } from "./security.ts";
 export { type RunningServer, runUntilEnd } from "./signals.ts";
+export { stageMetric } from "./stages/mod.ts";
 export { versionText } from "./version.ts";

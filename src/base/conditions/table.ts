@@ -702,9 +702,19 @@ export const DOCTOR_ROWS = {
     `${MAIN_THREAD}, and serves the busy connections itself, so more cores would help`,
     "front threads need three cores and 1.6 GB of memory, and take no part of the first two connections without TLS. With so few, set --front-threads=2",
   ],
+  MAIN_THREAD_UNAIDED: [
+    "warning",
+    `${MAIN_THREAD}, and has no threads for its log and its database, which would take a part of its writes`,
+    "those threads need four cores and 5 GB of memory. `top` shows which clients cause the load",
+  ],
+  OTHER_THREAD_FULL: [
+    "warning",
+    `${MAIN_THREAD}, but is limited by the thread "{thread}", which is {otherPercent} % busy`,
+    "a connection stays on one front thread, so have the busiest client open more; `top` shows it. A stage needs faster cores",
+  ],
   MAIN_THREAD_FULL: [
     "warning",
-    `${MAIN_THREAD}, although front threads serve the connections, so more cores would not help`,
+    `${MAIN_THREAD}, although other threads serve the connections, the log and the database, so more cores would not help`,
     "`top` shows which clients cause the load. Spread reads over the members, or use faster cores",
   ],
   QUOTA_TOO_SMALL_FOR_ETCD: [

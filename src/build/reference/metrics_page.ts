@@ -10,7 +10,7 @@ import {
   namespaceMetrics,
   ProcessMetrics,
 } from "../../observability/mod.ts";
-import { autoFrontMetric, autopilotMetrics, frontMetrics, usersFileMetrics } from "../../server/mod.ts";
+import { autoFrontMetric, autopilotMetrics, frontMetrics, stageMetric, usersFileMetrics } from "../../server/mod.ts";
 import { backupMetrics } from "../../server/backup/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
 import { anything } from "./anything.ts";
@@ -75,6 +75,7 @@ function everyMetric(): Metric[] {
     ...auditMetrics(anything()),
     autoFrontMetric(0),
     ...frontMetrics([{ connectionCount: 0, relay: undefined, statistics: undefined }]),
+    stageMetric([{ name: "log", cpuSeconds: 0 }]),
   ];
 }
 

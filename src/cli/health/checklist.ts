@@ -4,7 +4,7 @@ import { type Condition, condition, type ConditionCode, conditionOf, find } from
 import { nameOf } from "../../cluster/membership/mod.ts";
 import type { Finding } from "../../cluster/membership/mod.ts";
 import { backupText, type Survey } from "../overview/mod.ts";
-import { metricOf, sumOf } from "./measure.ts";
+import { metricOf, samplesOf, STAGE_SECONDS, sumOf } from "./measure.ts";
 import { keelsonsOf } from "./overview.ts";
 import type { RetainedHistory } from "./retained_history.ts";
 
@@ -14,6 +14,7 @@ const BUSY_PERCENT = 70;
 const STARVED_PERCENT = 25;
 const STARVED_BUSY_PERCENT = 10;
 const RETENTION = "keelson_retention_auto_compaction";
+const FRONT_SECONDS = "keelson_front_cpu_seconds_total";
 const WAIT_SECONDS = "keelson_main_thread_wait_seconds_total";
 const MAIN_THREAD_SECONDS = "keelson_main_thread_cpu_seconds_total";
 
@@ -93,8 +94,28 @@ export function mainThreadCondition(first: Sample, second: Sample): Condition | 
   if (waitPercent >= (percent + waitPercent < BUSY_PERCENT ? STARVED_PERCENT : STARVED_BUSY_PERCENT)) {
     return condition("MAIN_THREAD_STARVED", { ...facts, waitPercent });
   }
+  const other = busiestOtherThread(first, second);
+  const otherPercent = percentOf(other.seconds, second.atMs - first.atMs);
+  if (otherPercent >= BUSY_PERCENT && otherPercent > percent) {
+    return condition("OTHER_THREAD_FULL", { ...facts, thread: other.name, otherPercent });
+  }
   if (percent < BUSY_PERCENT) return condition("MAIN_THREAD_FREE", facts);
   const growthOf = (name: string): number => sumOf(second.page, name) - sumOf(first.page, name);
   const isRelayed = growthOf("keelson_front_calls_total") > growthOf("grpc_server_started_total") / 2;
-  return condition(isRelayed ? "MAIN_THREAD_FULL" : "MAIN_THREAD_SHARED", facts);
+  if (!isRelayed) return condition("MAIN_THREAD_SHARED", facts);
+  return condition(samplesOf(second.page, STAGE_SECONDS).size > 0 ? "MAIN_THREAD_FULL" : "MAIN_THREAD_UNAIDED", facts);
+}
+
+/** Returns the front thread or stage that has taken the most CPU time between two samples. */
+function busiestOtherThread(first: Sample, second: Sample): { name: string; seconds: number } {
+  let busiest = { name: "", seconds: 0 };
+  for (const metric of [FRONT_SECONDS, STAGE_SECONDS]) {
+    const before = samplesOf(first.page, metric);
+    for (const [labels, total] of samplesOf(second.page, metric)) {
+      // A thread that has just started has reported no time yet.
+      const seconds = total - (before.get(labels) || total);
+      if (seconds > busiest.seconds) busiest = { name: labels.replace("=", " ").replaceAll('"', ""), seconds };
+    }
+  }
+  return busiest;
 }

@@ -71,12 +71,17 @@ export function metricOf(page: string, name: string): number {
   return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1].replace("Inf", "Infinity"));
 }
 
+export const STAGE_SECONDS = "keelson_stage_cpu_seconds_total";
+
+/** The samples of a metric by the text of their labels, such as `front="0"`. */
+export function samplesOf(page: string, name: string): Map<string, number> {
+  const found = page.matchAll(new RegExp(`^${name}\\{(.*)\\} (\\S+)$`, "gm"));
+  return new Map(found.map(([, labels, value]) => [labels, Number(value)]));
+}
+
 /** The sum of a metric over all its labels. It is 0 if the page lacks the metric. */
 export function sumOf(page: string, name: string): number {
-  return [...page.matchAll(new RegExp(`^${name}\\{.*\\} (\\S+)$`, "gm"))].reduce(
-    (sum, [, value]) => sum + Number(value),
-    0,
-  );
+  return samplesOf(page, name).values().reduce((sum, value) => sum + value, 0);
 }
 
 /** Reads the state of the backup from a page of Prometheus metrics. */

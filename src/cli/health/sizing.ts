@@ -5,13 +5,13 @@
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
-import { FRONT_THREAD_SIZE } from "../../base/limits.ts";
+import { FRONT_THREAD_SIZE, STAGE_THREAD_SIZE } from "../../base/limits.ts";
 import { QUOTA_COMPATIBLE_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import { DiskError } from "../../io/disk.ts";
 import { memoryLimit, spaceOf, systemDisk } from "../../io/system/mod.ts";
 import { neededCapacity, neededMemory, needsOf } from "../../member/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
-import { metricOf } from "./measure.ts";
+import { metricOf, samplesOf, STAGE_SECONDS } from "./measure.ts";
 
 /** With less data than this, the memory usage at a full quota cannot be extrapolated. */
 const PROJECTED_DATA_SIZE_MIN = 50e6;
@@ -27,7 +27,7 @@ export function memoryConditions(page: string): Condition[] {
   // The memory for `scale` times the present data. A member holds two copies of its data while it installs a snapshot.
   const scaledMemory = (scale: number): number => {
     const cached = Math.min(cacheBytes, Math.max(0, dataBytes - unevictableBytes) * scale);
-    return neededMemory(unevictableBytes * scale + cached) + frontCountOf(page) * FRONT_THREAD_SIZE;
+    return neededMemory(unevictableBytes * scale + cached) + threadsSizeOf(page);
   };
   const neededBytes = scaledMemory(1);
   const isProjected = dataBytes >= PROJECTED_DATA_SIZE_MIN && quotaBytes > dataBytes;
@@ -48,8 +48,9 @@ export function diskSizeCondition(page: string): Condition | undefined {
   return condition("DISK_SUFFICES", { neededBytes, availableBytes });
 }
 
-function frontCountOf(page: string): number {
-  return page.match(/^keelson_front_connections\{/gm)?.length ?? 0;
+function threadsSizeOf(page: string): number {
+  return samplesOf(page, "keelson_front_connections").size * FRONT_THREAD_SIZE +
+    samplesOf(page, STAGE_SECONDS).size * STAGE_THREAD_SIZE;
 }
 
 /**

@@ -51,7 +51,7 @@ export {
 } from "./paths.ts";
 export { passwordThreadsMax, SystemPasswords } from "./passwords.ts";
 export { StreamWriter } from "./stream_writer.ts";
-export { systemWaker, threadUrl } from "./threads.ts";
+export { ownThreadId, systemWaker, threadCpuSeconds, threadUrl } from "./threads.ts";
 export { descriptorLimit } from "./descriptor_limit.ts";
 export { IS_AOT, ownCommand, typedClientCommand, typedCommand, type TypedFlags, typedWord } from "./own_command.ts";
 export { backgroundZstd } from "./zstd.ts";

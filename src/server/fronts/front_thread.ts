@@ -3,7 +3,6 @@
  * (main) thread then ends the process.
  */
 import { closeSync } from "node:fs";
-import process from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { serviceDescriptors } from "../../api/mod.ts";
 import { Budget } from "../../transport/admission/mod.ts";
@@ -11,7 +10,14 @@ import { ClientServer, frontOptions, type ListenUrl } from "../../http/mod.ts";
 import { sleep } from "../../io/clock.ts";
 import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
 import type { Network, StreamAcceptor, TlsServer } from "../../io/net.ts";
-import { adoptConnection, loadSocketOptions, systemClock, systemNetwork, systemWaker } from "../../io/system/mod.ts";
+import {
+  adoptConnection,
+  loadSocketOptions,
+  ownThreadId,
+  systemClock,
+  systemNetwork,
+  systemWaker,
+} from "../../io/system/mod.ts";
 import { FrontRelay, Mirror } from "../../transport/rpc/relay/mod.ts";
 import { namesUser, Security } from "../../transport/tls/mod.ts";
 import { consoleFiles } from "../console_page.ts";
@@ -32,6 +38,7 @@ interface Opened {
 }
 
 const setup = workerData as FrontSetup;
+const threadId = ownThreadId();
 const log = reportingLogger();
 const budget = new Budget(setup.settings.bytesMax, setup.settings.limits, setup.tally);
 const relay = new FrontRelay(setup.end, new Mirror(setup.mirror), systemWaker, systemClock);
@@ -49,11 +56,9 @@ parentPort!.on("message", async (order: Order) => {
   if (order.kind === "stop") report({ kind: "stopped" });
 });
 systemClock.every(STATISTICS_INTERVAL_MS, async () => {
-  const { user, system } = process.threadCpuUsage();
   const { holdCount, link: { fullCount: ringFullCount } } = relay;
-  const processorSeconds = (user + system) / 1e6;
   const certificates = (await opening)?.security?.clientCertificates.expiring(Date.now()) ?? [];
-  const statistics = { processorSeconds, holdCount, ringFullCount, droppedReportCount, certificates };
+  const statistics = { threadId, holdCount, ringFullCount, droppedReportCount, certificates };
   report({ kind: "statistics", statistics });
 });
 

@@ -67,7 +67,8 @@ export type Report =
 
 /** Totals since the thread started. */
 export interface FrontMetrics {
-  readonly processorSeconds: number;
+  /** The ID by which the core thread reads this thread's CPU time. */
+  readonly threadId: number;
   readonly holdCount: number;
   readonly ringFullCount: number;
   readonly droppedReportCount: number;

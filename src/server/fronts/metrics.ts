@@ -1,3 +1,4 @@
+import { threadCpuSeconds } from "../../io/system/mod.ts";
 import type { CoreRelay } from "../../transport/rpc/relay/mod.ts";
 import { counter, gauge, type Metric } from "../../observability/prometheus/mod.ts";
 import type { FrontMetrics } from "./messages.ts";
@@ -26,7 +27,7 @@ export function frontMetrics(fronts: readonly MeasuredFront[]): Metric[] {
     counter(
       "keelson_front_cpu_seconds_total",
       "CPU time of a front thread.",
-      each(({ statistics }) => statistics?.processorSeconds),
+      each(({ statistics }) => statistics && threadCpuSeconds(statistics.threadId)),
     ),
     counter(
       "keelson_front_held_back_total",

@@ -15,8 +15,6 @@ import type { SentError } from "./errors.ts";
 
 /** The `workerData` of a stage. */
 export interface StageSetup {
-  /** One number in shared memory, in which the thread keeps its CPU time. */
-  readonly cpuSeconds: Float64Array;
   readonly bell: BellEnd;
 }
 
@@ -94,4 +92,4 @@ export type SocketReport =
   /** The last report of every connection, whether or not it was opened. */
   | { readonly kind: "closed"; readonly id: number; readonly error: SentError | undefined };
 
-export type Report = { readonly kind: "running" } | JobReport | SocketReport;
+export type Report = { readonly kind: "running"; readonly threadId: number } | JobReport | SocketReport;

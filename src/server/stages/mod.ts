@@ -13,4 +13,4 @@
  * Read: messages, errors; on the core thread: stage_worker, peer_sockets, stages; on a stage's thread: stage_thread,
  * jobs, sockets.
  */
-export { Stages } from "./stages.ts";
+export { stageMetric, Stages } from "./stages.ts";

@@ -5,7 +5,7 @@ import { assert } from "../../base/assert.ts";
 import type { File } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { Bell, bellEnds, type Stage, type StageJob, type StageMemory } from "../../io/stages/mod.ts";
-import { systemWaker, threadUrl } from "../../io/system/mod.ts";
+import { systemWaker, threadCpuSeconds, threadUrl } from "../../io/system/mod.ts";
 import { receivedError } from "./errors.ts";
 import type { JobReport, Order, Report, SocketReport, StageSetup } from "./messages.ts";
 
@@ -20,6 +20,7 @@ export class StageWorker implements Stage {
   readonly #memoryIds = new Map<StageMemory, number>();
   #worker: Worker | undefined = undefined;
   #state: "unused" | "starting" | "running" | "refused" | "stopped" = "unused";
+  #threadId = 0;
   #lastJobId = 0;
 
   constructor(name: string, log: Logger) {
@@ -27,7 +28,7 @@ export class StageWorker implements Stage {
     this.name = name;
     this.bell = new Bell(own, systemWaker);
     this.#log = log;
-    this.#setup = { cpuSeconds: new Float64Array(new SharedArrayBuffer(8)), bell: other };
+    this.#setup = { bell: other };
   }
 
   get hasThread(): boolean {
@@ -35,7 +36,7 @@ export class StageWorker implements Stage {
   }
 
   get cpuSeconds(): number {
-    return this.#setup.cpuSeconds[0];
+    return threadCpuSeconds(this.#threadId);
   }
 
   /** Starts the thread if necessary. Returns whether it will get the orders that are sent from now on. */
@@ -106,8 +107,10 @@ export class StageWorker implements Stage {
 
   readonly #onReport = (report: Report): void => {
     if (this.#state === "stopped") return;
-    if (report.kind === "running") this.#state = "running";
-    else if (report.kind !== "job done") this.onSocketReport!(report);
+    if (report.kind === "running") {
+      this.#state = "running";
+      this.#threadId = report.threadId;
+    } else if (report.kind !== "job done") this.onSocketReport!(report);
     else {
       this.#jobs.get(report.id)!(report);
       this.#jobs.delete(report.id);

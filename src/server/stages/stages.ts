@@ -33,7 +33,7 @@ export class Stages {
 
   /** The bytes of memory that the running threads may take. */
   get memorySize(): number {
-    return this.#started.length * STAGE_THREAD_SIZE;
+    return this.#workers.filter(({ hasThread }) => hasThread).length * STAGE_THREAD_SIZE;
   }
 
   /** Returns the network for the peer port and for calls to peers. */
@@ -42,11 +42,7 @@ export class Stages {
   }
 
   metrics(): Metric[] {
-    const samples = this.#started.map(({ name, cpuSeconds }) => ({ labels: { stage: name }, value: cpuSeconds }));
-    if (samples.length === 0) return [];
-    return [
-      counter("keelson_stage_cpu_seconds_total", "CPU time of a thread that works for the main thread.", samples),
-    ];
+    return [stageMetric(this.#workers)];
   }
 
   /** Ends the threads after the member has stopped: with `--cluster-peers` the process outlives its member. */
@@ -57,8 +53,12 @@ export class Stages {
   get #workers(): StageWorker[] {
     return [this.#log, this.#database];
   }
+}
 
-  get #started(): StageWorker[] {
-    return this.#workers.filter(({ hasThread }) => hasThread);
-  }
+export function stageMetric(workers: readonly Pick<StageWorker, "name" | "cpuSeconds">[]): Metric {
+  return counter(
+    "keelson_stage_cpu_seconds_total",
+    "CPU time of the log thread or the database thread. Only a member that may start them has this metric.",
+    workers.map(({ name, cpuSeconds }) => ({ labels: { stage: name }, value: cpuSeconds })),
+  );
 }

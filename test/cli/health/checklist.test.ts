@@ -111,7 +111,7 @@ test.each([
   [10.3, 0, "MAIN_THREAD_FREE"],
   [10.9, 0, "MAIN_THREAD_SHARED"],
   [10.9, 0.01, "MAIN_THREAD_SHARED"],
-  [10.9, 0.9, "MAIN_THREAD_FULL"],
+  [10.9, 0.9, "MAIN_THREAD_UNAIDED"],
   [0.1, 0, undefined],
 ])("doctor says whether more cores would help, at %d s of CPU time after 10", (seconds, relayedShare, code) => {
   const sample = (seconds: number, atMs: number) => ({
@@ -137,4 +137,25 @@ test.each([
     atMs,
   });
   expect(mainThreadCondition(sample(10, 50, 99_000), sample(10 + run, 50 + wait, 100_000))?.code).toBe(code as never);
+});
+
+test.each([
+  [{ main: 0.9, front: 0.3, log: 0.4 }, "MAIN_THREAD_FULL", undefined],
+  [{ main: 0.3, front: 0.95, log: 0.1 }, "OTHER_THREAD_FULL", "front 1"],
+  [{ main: 0.8, front: 0.75, log: 0.95 }, "OTHER_THREAD_FULL", "stage log"],
+  [{ main: 0.3, front: 0.6, log: 0.1 }, "MAIN_THREAD_FREE", undefined],
+])("doctor names the thread that is the limit among %j", (busy, code, thread) => {
+  const sample = (seconds: number) => ({
+    page: [
+      `keelson_main_thread_cpu_seconds_total ${seconds * busy.main}`,
+      "process_start_time_seconds 0",
+      `keelson_front_calls_total{front="1"} ${seconds}`,
+      'keelson_front_cpu_seconds_total{front="0"} 1',
+      `keelson_front_cpu_seconds_total{front="1"} ${seconds * busy.front}`,
+      `keelson_stage_cpu_seconds_total{stage="log"} ${seconds * busy.log}`,
+    ].join("\n"),
+    atMs: seconds * 1000,
+  });
+  const found = mainThreadCondition(sample(99), sample(100))!;
+  expect([found.code, (found.facts as { thread?: string }).thread]).toEqual([code, thread]);
 });

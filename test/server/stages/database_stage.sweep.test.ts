@@ -4,6 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { STAGE_THREAD_SIZE } from "../../../src/base/limits.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import type { Stage } from "../../../src/io/stages/mod.ts";
 import { systemClock, systemDisk } from "../../../src/io/system/mod.ts";
@@ -47,5 +48,5 @@ test("the thread writes what the main thread would, its writes are timed, and th
   };
   expect(await written(stage)).toEqual(await written(undefined));
   expect(jobCount).toBe(10);
-  expect(stages.metrics()).toMatchObject([{ value: [{ labels: { stage: "database" } }] }]);
+  expect(stages.memorySize).toBe(STAGE_THREAD_SIZE);
 });

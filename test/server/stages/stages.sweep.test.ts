@@ -13,6 +13,7 @@ import { type ByteStream, type Network, TlsError } from "../../../src/io/net.ts"
 import { refusalText } from "../../../src/io/net_error_text.ts";
 import { SharedStream, splice, type Stage, StageMemory } from "../../../src/io/stages/mod.ts";
 import { systemClock, systemDisk, systemNetwork } from "../../../src/io/system/mod.ts";
+import type { Sample } from "../../../src/observability/prometheus/mod.ts";
 import { Stages } from "../../../src/server/stages/mod.ts";
 import { Wal, WAL_APPEND_JOB } from "../../../src/storage/wal/mod.ts";
 import { Security } from "../../../src/transport/tls/mod.ts";
@@ -177,4 +178,10 @@ test("a job rejects with the error of its disk", async () => {
     path: "/dev/full",
     message: "write /dev/full: no space left on device",
   });
+});
+
+test("the metrics have the CPU time of a thread that has worked", () => {
+  const [log] = stages.metrics()[0].value as Sample[];
+  expect(log.labels).toEqual({ stage: "log" });
+  expect(log.value).toBeGreaterThan(0);
 });
