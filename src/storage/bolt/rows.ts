@@ -101,6 +101,8 @@ export class ContinuedCursor implements RowCursor {
   valueSize = 0;
   #present: RowCursor;
   #following: RowCursor | undefined;
+  /** The cursor that has asked for checksums, which may arrive after its last row. Only one of the two may ask. */
+  #asking: RowCursor | undefined;
 
   constructor(present: RowCursor, following: RowCursor) {
     this.#present = present;
@@ -131,11 +133,12 @@ export class ContinuedCursor implements RowCursor {
   }
 
   onPlaced(position: number): number | undefined {
-    return this.#present.onPlaced?.(position);
+    const ticket = this.#present.onPlaced?.(position);
+    if (ticket !== undefined) this.#asking = this.#present;
+    return ticket;
   }
 
-  /** Only the second cursor may ask for checksums. */
   onChecksum(ticket: number, checksum: number, size: number): void {
-    this.#present.onChecksum!(ticket, checksum, size);
+    this.#asking!.onChecksum!(ticket, checksum, size);
   }
 }
