@@ -34,14 +34,12 @@ export class Branch {
     this.#keysSize += keySize;
   }
 
-  /** A branch of the children [start, end). */
-  slice(start: number, end: number): Branch {
-    const part = new Branch();
-    const source = this.keys.length === 0 ? undefined : this.keys;
-    for (let i = 0, keyStart = 0; i < end; keyStart += this.keySizes[i++]) {
-      if (i >= start) part.add(this.pages[i], this.keySizes[i], source, keyStart);
-    }
-    return part;
+  /** Moves the last child to the end of `target`. */
+  moveLastTo(target: Branch): void {
+    const keySize = this.keySizes.pop()!;
+    this.size -= ELEMENT_SIZE + keySize;
+    this.#keysSize -= keySize;
+    target.add(this.pages.pop()!, keySize, this.keys.length === 0 ? undefined : this.keys, this.#keysSize);
   }
 }
 
@@ -103,11 +101,15 @@ export class Branches {
         this.#carry = undefined;
         continue;
       }
-      const last = branch.pages.length - 1;
-      const written = this.#write(branch.slice(0, last), level);
-      if (written === undefined) return false;
-      this.#levels[level] = branch.slice(last, last + 1);
-      this.#levels[level].add(page, keySize, key, 0);
+      const next = new Branch();
+      branch.moveLastTo(next);
+      const written = this.#write(branch, level);
+      if (written === undefined) {
+        next.moveLastTo(branch);
+        return false;
+      }
+      next.add(page, keySize, key, 0);
+      this.#levels[level] = next;
       this.#carry = written;
     }
     return true;
