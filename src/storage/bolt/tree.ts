@@ -108,7 +108,6 @@ export class Tree implements BranchWriter {
   #largePage = 0;
   /** How many bytes of the large value have been copied. */
   #largeCopied = 0;
-  #largeKey: Uint8Array = EMPTY_BYTES;
   #largeTicket: number | undefined;
 
   constructor(options: TreeOptions) {
@@ -277,7 +276,6 @@ export class Tree implements BranchWriter {
       "the rows are in order",
     );
     this.#keepKey(bytes, start, keySize);
-    this.#largeKey = bytes.slice(start, start + keySize);
     this.#largePage = page;
     this.#largeCopied = 0;
     output.offset = start + keySize;
@@ -297,7 +295,7 @@ export class Tree implements BranchWriter {
     this.#largeCopied = end;
     if (end === valueSize) {
       output.padPage();
-      this.#endLeaf(this.#largePage, this.#largeKey, 0, keySize);
+      this.#endLeaf(this.#largePage, this.#lastKey, 0, keySize);
       this.#largePage = 0;
     }
     return Math.max(1, end - from);
