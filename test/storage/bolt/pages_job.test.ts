@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { DiskError, WriteGivenUp } from "../../../src/io/disk.ts";
 import type { Stage, StageMemory } from "../../../src/io/stages/mod.ts";
+import { ArrayCursor, ContinuedCursor } from "../../../src/storage/bolt/mod.ts";
 import { Database, type WritePace } from "../../../src/storage/database.ts";
 import { SimulatedDisk, SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { simulatedStage } from "../../harness/simulated_stage.ts";
@@ -42,6 +43,14 @@ test("the file and the checksums of its values are the same, whichever jobs a st
   // The jobs of the caller overtake those of this stage.
   expect(await written(simulatedStage({ later: setImmediate, isRunning: () => ++count % 2 === 0 }))).toBe(expected);
   expect(count).toBeGreaterThan(8);
+});
+
+test("a cursor that another one continues gets the checksums that arrive after its end", async () => {
+  const locations: Location[] = [];
+  const source = locatedSourceOf(first, locations);
+  const continued = { ...source, open: () => new ContinuedCursor(source.open(), new ArrayCursor(second.slice(0, 1))) };
+  await (await open(undefined)).database.rewrite([continued], PACE);
+  expect(locations.map(({ checksum }) => checksum)).toEqual(first.map(({ value }) => updateCrc32c(0, value)));
 });
 
 test("writes reuse two buffers, and leave nothing of their earlier contents in the file", async () => {
