@@ -189,6 +189,7 @@ export async function startServer(
           AUDIT_FAILING: audit?.isBlocked,
           LOG_FAILING: log.isDropping,
           FRONT_THREAD_FAILING: fronts.isStartFailing,
+          STAGE_FAILING: stages?.isFailing,
           TRACING_FAILING: tracing?.isFailing(),
           BACKUP_UPKEEP_FAILING: backup?.statistics.isUpkeepFailing,
           PROMOTION_AWAITED: isReady && config.join?.isVoter && member?.isLearner,

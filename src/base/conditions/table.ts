@@ -299,6 +299,11 @@ export const MEMBER_ROWS = {
     "could not start a front thread, so its other threads serve the clients",
     "check its limits on threads and memory; its log gives the error. After a minute, it tries again when a connection needs a thread",
   ],
+  STAGE_FAILING: [
+    "warning",
+    "has a log or database thread that is stalled or could not start, so its main thread does that work",
+    "its log names the thread. Restart the member if it lasts; --front-threads=0 starts no such threads",
+  ],
   LOG_FAILING: [
     "warning",
     "drops lines of its server log",

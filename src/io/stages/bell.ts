@@ -6,8 +6,9 @@ export interface BellEnd {
   readonly other: Int32Array;
 }
 
-/** Each counter has a cache line of its own. */
+/** A counter has a cache line of its own. Its second integer is the last count that its thread has answered. */
 const COUNTER_SIZE = 64;
+const ANSWERED = 1;
 
 export function bellEnds(): [BellEnd, BellEnd] {
   const [own, other] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(COUNTER_SIZE)));
@@ -30,6 +31,11 @@ export class Bell {
     this.#end = end;
     this.#waker = waker;
     waker.wait(end.own, 0, this.#onWake);
+  }
+
+  /** A number that changes whenever the other thread has called its listeners for new rings. */
+  get answeredCount(): number {
+    return Atomics.load(this.#end.other, ANSWERED);
   }
 
   /** Has the other thread's listeners called, after this thread's current batch of work. */
@@ -66,6 +72,7 @@ export class Bell {
     // The counter is read before the listeners run. A later change increments it, so the wait cannot miss that change.
     const heard = Atomics.load(own, 0);
     for (const listener of this.listeners) listener();
+    Atomics.store(own, ANSWERED, heard);
     this.#waker.wait(own, heard, this.#onWake);
   };
 }

@@ -96,6 +96,13 @@ export class SharedStream implements ByteStream {
     this.#parts.onDestroyed();
   }
 
+  /** Like `destroy`, but the listener is told the reason. */
+  fail(error: Error): void {
+    if (this.#isClosed) return;
+    this.#closeError = error;
+    this.destroy();
+  }
+
   pause(): void {
     this.#isPaused = true;
   }

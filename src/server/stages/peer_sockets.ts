@@ -3,12 +3,14 @@
  * member that dials marks it with the ALPN protocol ENTRIES_PROTOCOL, and each side passes it on before the handshake.
  */
 
+import { closeSync } from "node:fs";
 import { assert } from "../../base/assert.ts";
 import { ENTRIES_PROTOCOL } from "../../cluster/peer/mod.ts";
 import { within } from "../../io/clock.ts";
 import {
   type ByteStream,
   type Detach,
+  type DetachedConnection,
   type ListenAddress,
   type Network,
   type StreamAcceptor,
@@ -19,19 +21,21 @@ import {
   type TlsSettings,
 } from "../../io/net.ts";
 import { SharedStream } from "../../io/stages/mod.ts";
-import { systemClock } from "../../io/system/mod.ts";
+import { interruptConnection, systemClock } from "../../io/system/mod.ts";
 import { receivedError, sentError } from "./errors.ts";
 import type { HandshakeReport, OpenedReport, SentTlsSettings, SocketReport } from "./messages.ts";
-import type { StageWorker } from "./stage_worker.ts";
+import type { SocketOwner, StageWorker } from "./stage_worker.ts";
 
 /**
- * The most connections that the stage has at a time; each peer needs two. The core thread serves further ones, so a
- * stalled stage cannot use up the peer port's connections.
+ * The most connections that the stage has at a time; each peer needs two. The core thread serves further ones, so
+ * strangers' handshakes cannot keep the stage from its work.
  */
 const STAGED_CONNECTIONS_MAX = 24;
 
 /** The side of a connection that stays on the core thread. */
 interface Connection {
+  /** Set if the peer has dialed. */
+  readonly accepted?: DetachedConnection;
   readonly settings: TlsSettings;
   readonly admit: (security: StreamSecurity) => void | Promise<void>;
   readonly onOpened: (stream: ByteStream) => void;
@@ -42,14 +46,14 @@ interface Connection {
   stream?: SharedStream;
 }
 
-export class PeerSockets {
+export class PeerSockets implements SocketOwner {
   readonly #worker: StageWorker;
   readonly #connections = new Map<number, Connection>();
   #lastId = 0;
 
   constructor(worker: StageWorker) {
     this.#worker = worker;
-    worker.onSocketReport = (report) => this.#onReport(report);
+    worker.sockets = this;
   }
 
   /** Returns a network that leaves marked connections to the stage, and all others to `network`. */
@@ -78,6 +82,7 @@ export class PeerSockets {
     if (connection === undefined) return false;
     const { remoteAddress } = connection;
     const id = this.#add({
+      accepted: connection,
       settings,
       admit: (security) => tls.admit(security, remoteAddress),
       onOpened: (stream) => acceptor.onStream(stream),
@@ -109,7 +114,23 @@ export class PeerSockets {
     return this.#lastId;
   }
 
-  #onReport(report: SocketReport): void {
+  /** Raft sends entries on the stream of other messages until the peers have connected again, to the core thread. */
+  onStalled(): void {
+    for (const { stream, accepted } of this.#connections.values()) {
+      stream?.fail(new Error("the log thread has stalled"));
+      // The peer learns of it at once, and need not wait for its timeout.
+      if (accepted !== undefined) interruptConnection(accepted);
+    }
+  }
+
+  onStartFailed(): void {
+    for (const [id, { accepted }] of this.#connections) {
+      if (accepted !== undefined) closeSync(accepted.descriptor);
+      this.onReport({ kind: "closed", id, error: sentError(new Error("the log thread cannot start")) });
+    }
+  }
+
+  onReport(report: SocketReport): void {
     const connection = this.#connections.get(report.id)!;
     switch (report.kind) {
       case "handshake":

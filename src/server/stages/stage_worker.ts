@@ -2,16 +2,28 @@
 
 import { Worker } from "node:worker_threads";
 import { assert } from "../../base/assert.ts";
+import type { Timer } from "../../io/clock.ts";
 import type { File } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { Bell, bellEnds, type Stage, type StageJob, type StageMemory } from "../../io/stages/mod.ts";
-import { systemWaker, threadCpuSeconds, threadUrl } from "../../io/system/mod.ts";
+import { systemClock, systemWaker, threadCpuSeconds, threadUrl } from "../../io/system/mod.ts";
 import { receivedError } from "./errors.ts";
 import type { JobReport, Order, Report, SocketReport, StageSetup } from "./messages.ts";
+import { watchForStall } from "./stall_watch.ts";
+
+/** The core thread's side of the sockets that a stage has. */
+export interface SocketOwner {
+  onReport(report: SocketReport): void;
+  /** The thread has stopped running. Its sockets carry nothing until it runs again. */
+  onStalled(): void;
+  /** The thread has failed before it read any order. */
+  onStartFailed(): void;
+}
 
 export class StageWorker implements Stage {
   readonly name: string;
-  onSocketReport: ((report: SocketReport) => void) | undefined = undefined;
+  /** Set for a stage that has sockets, which is then watched for a stall. A stalled job is noticed as a stalled disk. */
+  sockets: SocketOwner | undefined = undefined;
   /** The bell of the streams that lead to the thread. */
   readonly bell: Bell;
   readonly #log: Logger;
@@ -19,7 +31,8 @@ export class StageWorker implements Stage {
   readonly #jobs = new Map<number, (report: JobReport) => void>();
   readonly #memoryIds = new Map<StageMemory, number>();
   #worker: Worker | undefined = undefined;
-  #state: "unused" | "starting" | "running" | "refused" | "stopped" = "unused";
+  #state: "unused" | "starting" | "running" | "stalled" | "refused" | "stopped" = "unused";
+  #stallWatch: Timer | undefined = undefined;
   #threadId = 0;
   #lastJobId = 0;
 
@@ -35,6 +48,11 @@ export class StageWorker implements Stage {
     return this.#worker !== undefined;
   }
 
+  /** Whether the core thread does this stage's work, because the thread is stalled or could not start. */
+  get isFailing(): boolean {
+    return this.#state === "stalled" || this.#state === "refused";
+  }
+
   get cpuSeconds(): number {
     return threadCpuSeconds(this.#threadId);
   }
@@ -46,7 +64,7 @@ export class StageWorker implements Stage {
   }
 
   tell(order: Order): void {
-    if (this.#state !== "stopped") this.#worker!.postMessage(order);
+    if (this.#state !== "stopped") this.#worker?.postMessage(order);
   }
 
   takes(file: File): boolean {
@@ -79,6 +97,7 @@ export class StageWorker implements Stage {
   /** Ends the thread, and with it its connections. No job may be in progress. */
   async terminate(): Promise<void> {
     this.#state = "stopped";
+    this.#stallWatch?.cancel();
     this.bell.close();
     await this.#worker?.terminate();
   }
@@ -88,29 +107,43 @@ export class StageWorker implements Stage {
     try {
       this.#worker = new Worker(threadUrl("server/stages/stage_thread"), { name, workerData: this.#setup });
     } catch (error) {
-      this.#state = "refused";
-      const fields = { thread: name, error: (error as Error).message };
-      return this.#log.warn("a thread cannot start; the main thread does its work", fields);
+      return this.#onStartFailed((error as Error).message);
     }
     this.#state = "starting";
     this.#log.info("started a thread", { thread: name });
     this.#worker.on("message", this.#onReport);
-    // The errors that these two listeners throw are uncaught, and so end the process like a fault on this thread.
-    this.#worker.on("error", (fault: Error | undefined) => {
-      if (this.#state === "stopped") return;
-      throw Object.assign(new Error(`the ${name} thread: ${fault?.message ?? fault}`), { stack: fault?.stack });
-    });
-    this.#worker.on("exit", () => {
-      if (this.#state !== "stopped") throw new Error(`the ${name} thread has ended`);
-    });
+    this.#worker.on("error", (fault: Error | undefined) => this.#onEnd(`${fault?.message ?? fault}`, fault?.stack));
+    this.#worker.on("exit", () => this.#onEnd("it has ended", undefined));
   }
+
+  /** The error that this throws is uncaught, and so ends the process like a fault on the core thread. */
+  #onEnd(reason: string, stack: string | undefined): void {
+    if (this.#state === "stopped" || this.#state === "refused") return;
+    if (this.#state === "starting") return this.#onStartFailed(reason);
+    throw Object.assign(new Error(`the ${this.name} thread: ${reason}`), { stack });
+  }
+
+  #onStartFailed(error: string): void {
+    this.#state = "refused";
+    this.#worker = undefined;
+    this.#log.warn("a thread cannot start; the main thread does its work", { thread: this.name, error });
+    this.sockets?.onStartFailed();
+  }
+
+  readonly #onStallChange = (isStalled: boolean): void => {
+    this.#state = isStalled ? "stalled" : "running";
+    if (!isStalled) return this.#log.info("a stalled thread runs again", { thread: this.name });
+    this.#log.warn("a thread has stalled; the main thread takes over its connections", { thread: this.name });
+    this.sockets!.onStalled();
+  };
 
   readonly #onReport = (report: Report): void => {
     if (this.#state === "stopped") return;
     if (report.kind === "running") {
       this.#state = "running";
       this.#threadId = report.threadId;
-    } else if (report.kind !== "job done") this.onSocketReport!(report);
+      this.#stallWatch = this.sockets && watchForStall(systemClock, this.bell, this.#onStallChange);
+    } else if (report.kind !== "job done") this.sockets!.onReport(report);
     else {
       this.#jobs.get(report.id)!(report);
       this.#jobs.delete(report.id);

@@ -36,6 +36,10 @@ export class Stages {
     return this.#workers.filter(({ hasThread }) => hasThread).length * STAGE_THREAD_SIZE;
   }
 
+  get isFailing(): boolean {
+    return this.#workers.some(({ isFailing }) => isFailing);
+  }
+
   /** Returns the network for the peer port and for calls to peers. */
   peerNetwork(network: Network): Network {
     return this.#sockets.around(network);
