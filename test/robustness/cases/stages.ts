@@ -16,8 +16,8 @@ const WRITERS_PER_MEMBER = 6;
 const WRITER_PAUSE_MS = 40;
 /** Longer than the timeouts of the peers' streams. */
 const STALL_MS = 12_000;
-/** A stalled stream of entries is given up after 5 s, and the entries then take the other stream. */
-const PUT_MS_MAX = 8000;
+/** A stalled stream of entries is given up within 3 s, and the entries then take the other stream. */
+const PUT_MS_MAX = 6000;
 const END_MS_MAX = 20_000;
 const KILL_COUNT = 3;
 
@@ -35,7 +35,7 @@ setInterval(() => {
 export const stages: Case = {
   name: "stages",
   about:
-    "the log and database threads lose nothing at a kill, stop no client if they stall, and end the process if they fail",
+    "the log and database threads lose nothing at a kill, stop no other member if they stall, and end the process if they fail",
   isTimed: true,
   async run(context) {
     const faulty = buildVariant(join(context.directory, "build"), (sources) => {
@@ -60,6 +60,12 @@ export const stages: Case = {
   },
 };
 
+interface LoadResult {
+  /** The last error of each member that has failed a put. */
+  readonly errors: Map<Member, unknown>;
+  longestMs: number;
+}
+
 /** The acknowledged puts. Each key has a value of its own, of 1 to 100 KB. */
 class Written {
   readonly #numbers: number[] = [];
@@ -70,8 +76,8 @@ class Written {
   }
 
   /** Writes at all members until `during` has ended. A writer stops at its first error. */
-  async load({ members }: Cluster, during: () => Promise<void>): Promise<{ errors: unknown[]; longestMs: number }> {
-    const result = { errors: [] as unknown[], longestMs: 0 };
+  async load({ members }: Cluster, during: () => Promise<void>): Promise<LoadResult> {
+    const result: LoadResult = { errors: new Map(), longestMs: 0 };
     let isOver = false;
     const write = async (member: Member): Promise<void> => {
       const client = await Client.open(member.port);
@@ -89,7 +95,7 @@ class Written {
       }
     };
     const writers = members.flatMap((member) =>
-      Array.from({ length: WRITERS_PER_MEMBER }, () => write(member).catch((error) => result.errors.push(error)))
+      Array.from({ length: WRITERS_PER_MEMBER }, () => write(member).catch((error) => result.errors.set(member, error)))
     );
     await during().finally(() => isOver = true);
     await Promise.all(writers);
@@ -124,23 +130,31 @@ async function untilStagesWork(member: Member): Promise<void> {
   }, `both stages of ${member} work`);
 }
 
-/** Stalls each stage of the leader and of a follower in turn. Returns the longest time that a put took. */
+/**
+ * Stalls each stage of the leader and of a follower in turn. Returns the longest time that a put took. A follower whose
+ * log thread stalls loses a link and its disk at once. It then sends its clients away, so only its own puts may fail.
+ */
 async function stall(context: Context, cluster: Cluster, written: Written): Promise<number> {
-  const { errors, longestMs } = await written.load(cluster, async () => {
-    for (const member of cluster.members) await untilStagesWork(member);
-    for (const isLeader of [true, false]) {
-      for (const stage of STAGES) {
-        const leader = await cluster.leader();
-        const trigger = triggerOf(context, cluster.members.find((one) => one === leader === isLeader)!, stage, "stall");
-        writeFileSync(trigger, "");
-        await delay(stage === "log" ? STALL_MS : STALL_MS / 4);
-        rmSync(trigger);
-        await delay(STALL_MS / 4);
-      }
-    }
-  });
-  check(errors.length === 0, `${errors.length} puts failed while a thread was stalled: ${errors[0]}`);
-  check(longestMs < PUT_MS_MAX, `a put took ${longestMs.toFixed(0)} ms while a thread was stalled`);
+  let longestMs = 0;
+  for (
+    const [stage, role] of [["database", "leader"], ["database", "follower"], ["log", "leader"], ["log", "follower"]]
+  ) {
+    const leader = await cluster.leader();
+    const stalled = role === "leader" ? leader : cluster.members.find((member) => member !== leader)!;
+    const trigger = triggerOf(context, stalled, stage, "stall");
+    const result = await written.load(cluster, async () => {
+      await untilStagesWork(stalled);
+      writeFileSync(trigger, "");
+      await delay(stage === "log" ? STALL_MS : STALL_MS / 4);
+      rmSync(trigger);
+    });
+    if (stage === "log" && role === "follower") result.errors.delete(stalled);
+    const during = `while the ${stage} thread of the ${role} was stalled`;
+    check(result.errors.size === 0, `puts failed ${during}: ${[...result.errors].join("; ")}`);
+    check(result.longestMs < PUT_MS_MAX, `a put took ${result.longestMs.toFixed(0)} ms ${during}`);
+    longestMs = Math.max(longestMs, result.longestMs);
+    await works(cluster);
+  }
   return longestMs;
 }
 
@@ -154,18 +168,23 @@ async function killUnderLoad({ random }: Context, cluster: Cluster, written: Wri
   await works(cluster);
 }
 
-/** A fault of a thread ends its process, and a stop does not wait for a stalled checkpoint. */
+/** A fault of a thread ends its process, and a stop waits for a stalled thread as it does for a stalled disk. */
 async function end(context: Context, cluster: Cluster, written: Written): Promise<void> {
   const [failing, stopping] = cluster.members;
   await written.load(cluster, async () => {
     for (const member of [failing, stopping]) await untilStagesWork(member);
-    writeFileSync(triggerOf(context, stopping, "database", "stall"), "");
+    const stall = triggerOf(context, stopping, "database", "stall");
+    writeFileSync(stall, "");
     await delay(STALL_MS / 4);
     writeFileSync(triggerOf(context, failing, "log", "throw"), "");
     const { code } = await within(END_MS_MAX, failing.end);
     const isTold = /"fatal".*the log thread: the seeded fault/.test(failing.lastLogLine());
     check(code === 1 && isTold, `after a fault of its log thread, the exit code is ${code}: ${failing.lastLogLine()}`);
-    await within(END_MS_MAX, stopping.stop("SIGTERM"));
+    const stopped = stopping.stop("SIGTERM");
+    await delay(STALL_MS / 4);
+    rmSync(stall);
+    await within(END_MS_MAX, stopped);
+    check(/closed etcd server/.test(stopping.log()), `the stop has failed: ${stopping.lastLogLine()}`);
     await kill(cluster, 2);
   });
   await Promise.all(cluster.members.map((member) => cluster.restart(member)));
