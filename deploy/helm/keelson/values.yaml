@@ -103,7 +103,8 @@ monitoring:
 resources:
   requests: { cpu: 250m, memory: 512Mi }
 # Threads for client connections (docs/sizing.md). auto follows resources.limits, or else the node's cores and
-# requests.memory. It starts none with fewer than three cores or less than 1.6 GB. 0 turns them off.
+# requests.memory. It starts none with fewer than three cores or less than 1.6 GB. With four cores and 5 GB, the log
+# and the database get a thread each too. 0 turns all of them off.
 frontThreads: auto
 # The readiness probe's periodSeconds and timeoutSeconds (default: the election timeout) and failureThreshold (default: 2).
 # Raise timeoutSeconds if a CPU limit or overload can delay reads for that long: all pods could leave the Service at once.
