@@ -2,6 +2,7 @@
  * What a service declares about each of its methods. The interceptors act on most fields, and the transports and the
  * gRPC proxy on the others. Only heartbeats and the log of slow calls select their methods by name instead.
  */
+import type { Privilege } from "../base/privileges.ts";
 import type { RpcError } from "../transport/rpc/call/mod.ts";
 
 /** The permission that a method requires while authentication is enabled. */
@@ -12,8 +13,11 @@ export type Access =
   | "request"
   /** Any authenticated user. */
   | "user"
-  /** A user with the root role. */
-  | "admin";
+  /**
+   * A user with the root role, or with the role of that privilege. A method for "monitor" must return no value, and
+   * change nothing.
+   */
+  | Privilege;
 
 /** What a call does. That decides when it is audited, and whether a read-only console may make it. */
 export type Effect =

@@ -8,6 +8,8 @@ export interface KeySpan {
   readonly end: Uint8Array | undefined;
 }
 
+export const ALL_KEYS: readonly KeySpan[] = [{ start: new Uint8Array(0), end: undefined }];
+
 export function singleSpan(key: Uint8Array): KeySpan {
   return { start: key, end: successor(key) };
 }

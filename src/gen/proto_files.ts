@@ -1433,7 +1433,8 @@ service Inspect {
     option (keelson.options.v1.gateway) = {};
   }
   // Streams the clients and keys that load the cluster most, summed over all members. Each response covers the last 2
-  // seconds, and replaces the previous one. It needs the root role. Members measure only while a call is open.
+  // seconds, and replaces the previous one. It needs the role keelson:monitor, or root. Members measure only while a
+  // call is open.
   rpc Top(TopRequest) returns (stream TopResponse) {
     option (keelson.options.v1.client) = {
       repeatable: true
@@ -2056,8 +2057,8 @@ import "keelson/options/v1/options.proto";
 // A tenant is the unit to which limits apply. Normally that is the whole namespace. If the namespace sets \`each\`, every
 // folder directly below its prefix, called a child, is a tenant: "/teams/" has children such as "/teams/red/".
 //
-// Every method needs a quorum, and all but Usage and CheckPlan need the root role. Names and prefixes may contain any
-// bytes.
+// Every method needs a quorum, and all but Usage and CheckPlan need the root role. The role keelson:monitor may call
+// List too, and gets every tenant from Usage. Names and prefixes may contain any bytes.
 service Namespaces {
   // Creates a namespace. Fails with ALREADY_EXISTS if the name is taken, and with FAILED_PRECONDITION if the prefix
   // overlaps that of another namespace.

@@ -123,14 +123,14 @@ export class Overviews {
   }
 
   /**
-   * Returns the cluster overview as `caller` may see it. For a user other than root, the key count covers only the keys
-   * that the user may read, and backup locations and the private facts of conditions are removed.
+   * Returns the cluster overview as `caller` may see it. For a user who may not monitor, the key count covers only the
+   * keys that it may read, and backup locations and the private facts of conditions are removed.
    */
   async #viewOf(overview: OverviewResponse, call: Call, caller: Caller): Promise<OverviewResponse> {
     const { access, inspection } = this.#member.facade;
     const denied = access.checkUser(caller);
     if (denied !== undefined) throw fromApply(denied);
-    if (access.checkAdmin(caller) === undefined) return overview;
+    if (access.checkPrivilege(caller, "monitor") === undefined) return overview;
     const page = await inspection.folder(caller, call, ALL_KEYS);
     const keyCount = typeof page === "string" ? 0n : BigInt(page.keyCount);
     const members = overview.members.map((state) =>

@@ -78,7 +78,7 @@ export const inspectService = implement(Inspect, setUp, {
     access: "user",
     handle: (_, { slowCalls, call, caller }) => slowCalls.follow(call, caller),
   },
-  top: { ...LOCAL_READ, access: "admin", handle: top },
+  top: { ...LOCAL_READ, access: "monitor", handle: top },
   series: {
     ...LOCAL_READ,
     access: "user",

@@ -25,7 +25,7 @@ export function withCredentialEnds(methods: readonly ServiceMethod[], member: Me
     const follow = (call: StreamCall | QueuedCall, caller: Caller): void =>
       facade.openCredentials.add(call, caller, {
         endsAtExpiry: lastsAs === "observer",
-        requires: access === "admin" ? "admin" : "user",
+        requires: access === "request" ? "user" : access,
         end: (reason) => call.abort(errorOf(method, reason)),
       });
     if (method.kind !== "unary") {

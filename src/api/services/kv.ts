@@ -79,7 +79,7 @@ export const kvService = implement(KV, setUp, {
       prepareWrite(TXN, request, { facade, call, caller, bytes, limits }, EXECUTE),
   }),
   compact: {
-    access: "admin",
+    access: "compactor",
     effect: "write",
     audit: ({ revision }) => ({ about: { revision: clampInt64(revision) } }),
     handle({ physical }, { facade, call, caller, bytes }) {

@@ -15,7 +15,7 @@ import {
 import { isNameless, type Member, shortVersion } from "../../member/mod.ts";
 import { statusOfFault } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { confirmAdmin, mayLagInAccess } from "../confirm_admin.ts";
+import { confirmPrivilege, mayLagInAccess } from "../confirm_privilege.ts";
 import { ApiError, completion, fromApply, fromDowngrade, fromMember, fromTransfer } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
@@ -41,7 +41,7 @@ export const maintenanceService = implement(Maintenance, setUp, {
       if (isRead && isNameless(caller)) return readAlarms(request.alarm, context);
       const denied = isRead ? facade.access.checkUser(caller) : facade.access.checkAdmin(caller);
       if (denied !== undefined) throw fromApply(denied);
-      if (!isRead && mayLagInAccess(member)) await confirmAdmin(member, caller, call);
+      if (!isRead && mayLagInAccess(member)) await confirmPrivilege(member, caller, "admin", call);
       return replicate(context, RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), AlarmResponseSchema);
     },
   },

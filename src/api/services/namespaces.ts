@@ -76,7 +76,7 @@ export const namespacesService = implement(Namespaces, setUp, {
     },
   },
   list: {
-    access: "admin",
+    access: "monitor",
     effect: "read",
     async handle(_, { namespaces }) {
       const stored = await namespaces.list().catch(rethrow);

@@ -179,7 +179,7 @@ export const MEMBER_ROWS = {
   COMPACTION_DENIED: [
     "warning",
     "has denied a compaction[ to the user {user}], and nothing has compacted since, so the history grows",
-    "Compact needs the root role. Give every member --auto-compaction-retention=5m, and stop the client's compactions (kube-apiserver: --etcd-compaction-interval=0)[. Or, if this user of the key compact_rev_key is kube-apiserver's, run `user grant-role {compactorWord} root`]",
+    "Compact needs the role keelson:compactor, or root. Give every member --auto-compaction-retention=5m, and stop the client's compactions (kube-apiserver: --etcd-compaction-interval=0)[. Or, if this user of the key compact_rev_key is kube-apiserver's, run `role add keelson:compactor`, `role grant-permission keelson:compactor readwrite compact_rev_key` and `user grant-role {compactorWord} keelson:compactor`, or declare that in the users file]",
   ],
   REVISIONS_EXHAUSTED: [
     "refusal",

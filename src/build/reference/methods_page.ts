@@ -9,7 +9,14 @@ const STREAMS = {
   bidi_streaming: "of both",
 } as const;
 
-const RIGHTS = { open: "no login", user: "any user", request: "by request", admin: "root" } as const;
+const RIGHTS = {
+  open: "no login",
+  user: "any user",
+  request: "by request",
+  admin: "root",
+  monitor: "root or monitor",
+  compactor: "root or compactor",
+} as const;
 
 /**
  * Returns the API's reference page in Markdown. `contracts` has the texts of the .proto files, whose comments say what

@@ -9,7 +9,7 @@ import { Fact, Head, Meter, Table } from "../parts/screen.tsx";
 import { Spark } from "../parts/charts/spark.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { href } from "../route.ts";
-import { etcd, who } from "../session.ts";
+import { etcd, mayMonitor, who } from "../session.ts";
 
 const ROLES = ["Unreachable", "Leader", "Follower", "Learner", "Candidate"] as const;
 
@@ -90,7 +90,7 @@ function State({ state }: { readonly state: OverviewResponse }) {
         </ul>
       )}
       <dl class="figures">
-        <Fact name={who.value?.is_admin ? "Keys" : "Keys you can read"}>
+        <Fact name={mayMonitor.value ? "Keys" : "Keys you can read"}>
           <a href={href("keys")}>{count(state.key_count)}</a>
         </Fact>
         <Fact name="Revision">{count(state.revision)}</Fact>

@@ -12,7 +12,7 @@ import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
 import { go, href, route } from "../route.ts";
-import { who } from "../session.ts";
+import { mayMonitor } from "../session.ts";
 import { Busiest } from "./busiest.tsx";
 
 const CALLS_MAX = 1000;
@@ -35,12 +35,11 @@ function commandsOf(): Commands {
 const VIEWS = ["Slow requests", "Busiest clients and keys"] as const;
 
 export function Requests() {
-  const { is_admin: isAdmin } = who.value!;
-  const isBusiest = isAdmin && route.value.get("view") === "busiest";
+  const isBusiest = mayMonitor.value && route.value.get("view") === "busiest";
   return (
     <>
       <Head title="Requests" commands={isBusiest ? topCommands() : commandsOf()}>
-        {isAdmin && (
+        {mayMonitor.value && (
           <Choice
             label="What is shown"
             names={VIEWS}

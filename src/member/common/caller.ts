@@ -1,3 +1,4 @@
+import type { Privilege } from "../../base/privileges.ts";
 import type { Steps } from "../../base/steps.ts";
 import { type AuthError, type AuthStore, type KeySpan, NO_USER, type Requester } from "../../state/auth/mod.ts";
 import type { Call } from "../../transport/rpc/call/mod.ts";
@@ -174,9 +175,9 @@ export type WaitingCall =
   & Pick<Call, "budget" | "startMs" | "part" | "onCancel">
   & Partial<Pick<Call, "metadata">>;
 
-/** Returns why the caller may not administer, or undefined if it may. */
-export function checkAdmin(auth: AuthStore, caller: Caller): AuthError | undefined {
+/** Returns why the caller lacks a privilege, or undefined if it has it. */
+export function checkPrivilege(auth: AuthStore, caller: Caller, privilege: Privilege): AuthError | undefined {
   if (!isRestricted(auth, caller)) return undefined;
-  const requester = caller.identify((user) => auth.checkAdmin(user) === undefined);
-  return typeof requester === "string" ? requester : auth.checkAdmin(requester);
+  const requester = caller.identify((user) => auth.checkPrivilege(user, privilege) === undefined);
+  return typeof requester === "string" ? requester : auth.checkPrivilege(requester, privilege);
 }

@@ -18,7 +18,7 @@ export {
   accessVersion,
   ANONYMOUS,
   type Caller,
-  checkAdmin,
+  checkPrivilege,
   clientNameOf,
   isNameless,
   isPatient,

@@ -1,4 +1,4 @@
-import { equalBytes } from "../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { COMPACTOR_KEY } from "../../base/reserved_keys.ts";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { includes, unite } from "../../base/key_spans.ts";
@@ -37,7 +37,7 @@ export class CompactionDenials {
     this.#parts = parts;
   }
 
-  /** Empty if this member compacts by itself. Only a user of the compactor's key is offered the root role. */
+  /** Empty if this member compacts by itself. Only a user of the compactor's key is offered the compactor's role. */
   get conditions(): Condition[] {
     const { options } = this.#parts;
     if (options.quotaAutoCompaction || options.compactionRetention) return [];
@@ -80,10 +80,17 @@ export class CompactionDenials {
   }
 
   /** Whether the denial is recent, nothing has compacted since, and the user would be denied again. */
-  #stands({ requester, atMs, compactRevision }: Denial): boolean {
+  #stands(denial: Denial): boolean {
     const { clock, replica: { keyspace: { auth, store } } } = this.#parts;
-    return clock.monotonicMs() - atMs <= REPORTED_MS && store.compactRevision === compactRevision &&
-      auth.checkAdmin(requester) === "permission_denied";
+    if (clock.monotonicMs() - denial.atMs > REPORTED_MS || store.compactRevision !== denial.compactRevision) {
+      return false;
+    }
+    const user = { ...denial.requester, authRevision: auth.revision };
+    const denied = auth.checkPrivilege(user, "compactor");
+    if (denied !== undefined || denial !== this.#last.compactor) return denied === "permission_denied";
+    const keyDenied = auth.checkRead(user, COMPACTOR_KEY, EMPTY_BYTES) ??
+      auth.checkWrite(user, COMPACTOR_KEY, EMPTY_BYTES);
+    return keyDenied !== undefined;
   }
 }
 

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Privilege } from "../../base/privileges.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { Person, Signer, TokenClaims } from "../../io/tokens.ts";
 import type { AuthStore } from "../../state/auth/mod.ts";
@@ -29,7 +30,7 @@ export interface CredentialUse {
   /** Whether the expiry of an OIDC token ends the call. As in etcd, that of any other credential does not. */
   readonly endsAtExpiry: boolean;
   /** What the caller must remain, or keep. A watch has "nothing", because `WatchRights` reviews its users. */
-  readonly requires: "nothing" | "user" | "admin" | QueueAccess;
+  readonly requires: "nothing" | "user" | Privilege | QueueAccess;
   /** Ends the call. It is called again at each review until the call has closed. */
   readonly end: (reason: CredentialEnd) => void;
 }
@@ -120,7 +121,8 @@ export class OpenCredentials {
 
 function meets(auth: AuthStore, username: string, { requires }: CredentialUse): boolean {
   const requester = { username, authRevision: auth.revision };
-  if (typeof requires === "string") return requires !== "admin" || auth.checkAdmin(requester) === undefined;
+  if (requires === "nothing" || requires === "user") return true;
+  if (typeof requires === "string") return auth.checkPrivilege(requester, requires) === undefined;
   const { ownKey, key, rangeEnd } = requires;
   return (auth.checkWrite(requester, ownKey, EMPTY_BYTES) ?? auth.checkRead(requester, key, rangeEnd)) === undefined;
 }

@@ -1,11 +1,12 @@
 import { prefixEnd } from "../../base/bytes.ts";
 import { type KeySpan, unite } from "../../base/key_spans.ts";
+import type { Privilege } from "../../base/privileges.ts";
 import { type AuthError, failsToReduce, type Permission, type User } from "../../state/auth/mod.ts";
 import type { Alarm } from "../../state/keyspace/mod.ts";
 import {
   type AccessOptions,
   type Caller,
-  checkAdmin,
+  checkPrivilege,
   isRestricted,
   type MemberError,
   type Patience,
@@ -112,15 +113,24 @@ export class StateAccess {
 
   /** Returns an error unless the caller has administrator permission. */
   checkAdmin(caller: Caller): AuthError | undefined {
-    return checkAdmin(this.#replica.keyspace.auth, caller);
+    return this.checkPrivilege(caller, "admin");
+  }
+
+  /** Returns an error unless the caller has the role root, or the role of this privilege. */
+  checkPrivilege(caller: Caller, privilege: Privilege): AuthError | undefined {
+    return checkPrivilege(this.#replica.keyspace.auth, caller, privilege);
   }
 
   /**
-   * Like `checkAdmin`, for a change whose permission no member checks when it is applied. It first makes a linearizable
-   * read, so that it sees every completed logout and change of users, however far this member lags.
+   * Like `checkPrivilege`, for a change whose permission no member checks when it is applied. It first makes a
+   * linearizable read, so that it sees every completed logout and change of users, however far this member lags.
    */
-  async confirmAdmin(caller: Caller, call: Patience): Promise<AuthError | MemberError | undefined> {
-    return await this.#catchUp(call) ?? this.checkAdmin(caller);
+  async confirmPrivilege(
+    caller: Caller,
+    privilege: Privilege,
+    call: Patience,
+  ): Promise<AuthError | MemberError | undefined> {
+    return await this.#catchUp(call) ?? this.checkPrivilege(caller, privilege);
   }
 
   #catchUp(call: Patience): Promise<MemberError | undefined> {

@@ -1,6 +1,7 @@
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import type { ApplyError } from "../../state/apply/mod.ts";
 import { concatBytes, equalBytes, latin1, prefixEnd, startsWith } from "../../base/bytes.ts";
+import { ALL_KEYS } from "../../base/key_spans.ts";
 import type { Limits } from "../../base/namespace_limits.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import {
@@ -92,24 +93,26 @@ export class NamespaceAdministration {
   }
 
   /**
-   * Returns the tenants that overlap `prefix` and whose whole key range the caller may read. They can include children
-   * (subfolders of an `each` namespace) that store nothing.
+   * Returns the tenants that overlap `prefix` and whose whole key range the caller may read, or monitor. They can include
+   * children (subfolders of an `each` namespace) that store nothing.
    */
   async visibleTo(caller: Caller, prefix: Uint8Array): Promise<Tenant[]> {
     await this.catchUp();
     const { directory, permissions } = this.#parts.gate;
-    const mayRead = (prefix: Uint8Array): boolean => permissions.may(caller, "read", prefix, prefixEnd(prefix));
-    const spans = permissions.spansOf(caller, "read");
+    const seesAll = permissions.mayMonitor(caller);
+    const maySee = (prefix: Uint8Array): boolean =>
+      seesAll || permissions.may(caller, "read", prefix, prefixEnd(prefix));
+    const spans = seesAll ? ALL_KEYS : permissions.spansOf(caller, "read");
     for (const key of [prefix, ...spans.map(({ start }) => start), ...this.#parts.gate.sharingPrefixes()]) {
       const namespace = directory.find(key);
-      if (namespace !== undefined && mayRead(namespace.tenantPrefix(key))) namespace.release(namespace.obtain(key));
+      if (namespace !== undefined && maySee(namespace.tenantPrefix(key))) namespace.release(namespace.obtain(key));
     }
     const isReached = (one: { readonly prefix: Uint8Array }): boolean =>
       overlap(one.prefix, prefix) && spans.some((span) => spanReachesInto(span, one.prefix));
     // If `prefix` names a child, the filter omits the namespace's `rest` tenant, which has no keys there.
     const own = directory.find(prefix)?.find(prefix);
     return directory.namespaces.filter(isReached).flatMap((namespace) => [...namespace.tenants()]).filter((tenant) =>
-      (tenant === own || startsWith(tenant.prefix, prefix)) && isReached(tenant) && mayRead(tenant.prefix)
+      (tenant === own || startsWith(tenant.prefix, prefix)) && isReached(tenant) && maySee(tenant.prefix)
     );
   }
 

@@ -2,7 +2,14 @@
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, KeySpan, Requester } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import { type Caller, checkAdmin, isRestricted, optionsOf, permittedSpans, type WaitingCall } from "../common/mod.ts";
+import {
+  type Caller,
+  checkPrivilege,
+  isRestricted,
+  optionsOf,
+  permittedSpans,
+  type WaitingCall,
+} from "../common/mod.ts";
 
 export type AccessKind = "read" | "write";
 
@@ -30,7 +37,12 @@ export class Permissions {
   }
 
   checkAdmin(caller: Caller): AuthError | undefined {
-    return checkAdmin(this.#keyspace.auth, caller);
+    return checkPrivilege(this.#keyspace.auth, caller, "admin");
+  }
+
+  /** Whether the caller may see the usage of every tenant, whichever keys it may read. */
+  mayMonitor(caller: Caller): boolean {
+    return checkPrivilege(this.#keyspace.auth, caller, "monitor") === undefined;
   }
 
   /** Whether root has marked the call as a repair (MAINTENANCE_METADATA), which most namespace limits exempt. */

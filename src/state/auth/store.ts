@@ -1,9 +1,10 @@
 import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, equalBytes, latin1, type Pair, uint64Bytes, utf8 } from "../../base/bytes.ts";
+import { type Privilege, PRIVILEGE_ROLES } from "../../base/privileges.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { pairs, readNumber, restoreAll, type Stored } from "./buckets.ts";
 import type { AuthError } from "./errors.ts";
-import type { KeySpan } from "../../base/key_spans.ts";
+import { ALL_KEYS, type KeySpan } from "../../base/key_spans.ts";
 import { type KeyRanges, type UserRanges, userRanges } from "./key_ranges.ts";
 import { decodeHash } from "./password.ts";
 import {
@@ -305,6 +306,13 @@ export class AuthStore {
     return rights.isAdministrator ? undefined : "permission_denied";
   }
 
+  /** Like `checkAdmin`, but the privilege's own role is enough too. No entry may be applied by this check. */
+  checkPrivilege(requester: Requester, privilege: Privilege): AuthError | undefined {
+    const denied = this.checkAdmin(requester);
+    if (denied !== "permission_denied") return denied;
+    return this.hasRole(requester.username, PRIVILEGE_ROLES[privilege]) ? undefined : denied;
+  }
+
   /** Whether the requester may read a range, in RangeRequest's terms. */
   checkRead(requester: Requester, key: Uint8Array, rangeEnd: Uint8Array): AuthError | undefined {
     return this.#check(requester, key, rangeEnd, "read");
@@ -490,8 +498,6 @@ export class AuthStore {
     for (const username of usernames) this.#rights.change(username, change, this.#revision);
   }
 }
-
-const ALL_KEYS: readonly KeySpan[] = [{ start: new Uint8Array(0), end: undefined }];
 
 const NO_PASSWORD = new Uint8Array(0);
 

@@ -21,6 +21,7 @@ const WATCH_RIGHTS = "src/member/facade/watch_rights.ts";
 const WATCH = "auth.checkRead(user, key.length === 0 ? SMALLEST_KEY : key, rangeEnd)";
 const COMPARISON = "auth.checkRead(requester, comparison.key, comparison.rangeEnd)";
 const ACCESS_CHECKS = "src/api/interceptors/access_checks.ts";
+const PRIVILEGE = "facade.access.checkPrivilege(caller, required)";
 const MAINTENANCE = "src/api/services/maintenance.ts";
 
 export const HOLES: readonly Hole[] = [
@@ -58,7 +59,8 @@ export const HOLES: readonly Hole[] = [
 
   // The checks of whether a caller may use a method at all.
   hole("login", ACCESS_CHECKS, "facade.access.checkUser(caller)"),
-  hole("root role", ACCESS_CHECKS, "facade.access.checkAdmin(caller)", "facade.access.checkUser(caller)"),
+  hole("root role", ACCESS_CHECKS, PRIVILEGE, "facade.access.checkUser(caller)"),
+  hole("role of a privilege", STORE, "PRIVILEGE_ROLES[privilege]", "PRIVILEGE_ROLES.monitor"),
   openMethod("changes of members", "Member(Add|Remove|Update|Promote)"),
   ...["Compact", "Hash", "HashKV", "Defragment", "MoveLeader", "Downgrade", "Snapshot"].map((name) => openMethod(name)),
   ...["LeaseGrant", "LeaseRevoke", "LeaseTimeToLive", "MemberList", "Status"].map((name) => openMethod(name)),

@@ -40,7 +40,8 @@ import { type Asked, type MethodOf, pathOf } from "./rights.ts";
 
 export const USERS = ["ann", "bob", "cid"];
 export const LEASES = [1n, 2n, 3n];
-export const ROLES = ["reader", "writer", "keeper"];
+/** The last two are ordinary roles too: they are added, deleted and given key permissions like the others. */
+export const ROLES = ["reader", "keelson:monitor", "keelson:compactor"];
 /** The keys are sorted. "b/1" is a place in the queue for the lock "b". */
 const KEYS = ["a", "a\0", "ab", "b", "b/1", "c", "d"];
 const BEHIND = "e";
@@ -216,7 +217,7 @@ const SOURCES = [
   source(10, KV.method.put, put),
   source(5, KV.method.deleteRange, remove),
   source(25, KV.method.txn, txn),
-  source(1, KV.method.compact, () => ({ revision: 1n })),
+  source(3, KV.method.compact, () => ({ revision: 1n })),
 
   source(7, Watch.method.watch, (random) => {
     const value = random.chance(0.1) ? { rangeEnd: utf8(random.pick(["", "a", "\0"])) } : range(random);
@@ -284,7 +285,7 @@ const SOURCES = [
 
   // Create has no prefix, so it stores nothing: a definition would be a key that the model does not know.
   source(1, Namespaces.method.create, (random) => ({ name: key(random) })),
-  source(1, Namespaces.method.list, NOTHING),
+  source(3, Namespaces.method.list, NOTHING),
   source(1, Namespaces.method.get, (random) => ({ name: key(random) })),
   source(1, Namespaces.method.update, (random) => ({ name: key(random) })),
   source(1, Namespaces.method.updateChild, (random) => ({ child: key(random) })),

@@ -1,6 +1,6 @@
 /**
- * An independent model of the permissions while authentication is enabled. It is written from etcd's rules alone,
- * shares no code with the product, and is as simple as possible. A key is a string with one code unit per byte.
+ * An independent model of the permissions while authentication is enabled. It is written from etcd's rules and the
+ * manual's two special roles, shares no code with the product, and is as simple as possible. A key is a string with one code unit per byte.
  */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { latin1, prefixEnd } from "../../../src/base/bytes.ts";
@@ -54,8 +54,8 @@ interface KeyNeed extends KeyRange {
   readonly kind: "read" | "write";
 }
 
-/** A request needs an authenticated user, an administrator, or permission to read or write a range. */
-type Need = "user" | "admin" | KeyNeed;
+/** A request needs an authenticated user, an administrator, a role, or permission to read or write a range. */
+type Need = "user" | "admin" | "keelson:monitor" | "keelson:compactor" | KeyNeed;
 
 interface Grant extends KeyRange {
   readonly type: Permission_Type;
@@ -140,6 +140,7 @@ export class Rights {
     const roles = this.users.get(user)!;
     if (need === "user" || roles.has("root")) return true;
     if (need === "admin") return false;
+    if (typeof need === "string") return roles.has(need);
     const other = need.kind === "read" ? Permission_Type.WRITE : Permission_Type.READ;
     const grants = [...roles].flatMap((role) => this.roles.get(role) ?? []).filter(({ type }) => type !== other);
     return isCovered(need, grants);
@@ -255,6 +256,8 @@ function rule<Request extends DescMessage>(
 
 const user = () => ["user"] as const;
 const admin = () => ["admin"] as const;
+const monitor = () => ["keelson:monitor"] as const;
+const compactor = () => ["keelson:compactor"] as const;
 const anybody = () => [];
 const open = () => "open" as const;
 
@@ -263,7 +266,7 @@ rule(KV.method.rangeStream, (request) => [read(request)]);
 rule(KV.method.put, put);
 rule(KV.method.deleteRange, remove);
 rule(KV.method.txn, txn);
-rule(KV.method.compact, admin);
+rule(KV.method.compact, compactor);
 
 rule(Watch.method.watch, ({ requestUnion }) => {
   return requestUnion.case === "createRequest" ? watch(requestUnion.value) : [];
@@ -314,7 +317,7 @@ rule(Inspect.method.overview, user);
 rule(Inspect.method.series, user);
 rule(Inspect.method.revisionAt, user);
 rule(Inspect.method.listUsers, admin);
-rule(Inspect.method.top, admin);
+rule(Inspect.method.top, monitor);
 // They leave out what the user may not read: see test/api/inspect.
 rule(Inspect.method.listFolder, user);
 rule(Inspect.method.listLeases, user);
@@ -324,7 +327,7 @@ rule(Inspect.method.slowCalls, user);
 rule(Inspect.method.history, ({ key }) => [read({ key })]);
 
 rule(Namespaces.method.create, admin);
-rule(Namespaces.method.list, admin);
+rule(Namespaces.method.list, monitor);
 rule(Namespaces.method.get, admin);
 rule(Namespaces.method.update, admin);
 rule(Namespaces.method.updateChild, admin);

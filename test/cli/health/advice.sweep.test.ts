@@ -22,7 +22,7 @@ async function started() {
   };
 }
 
-test("status reports a user that was denied a compaction, but does not advise making it root", async () => {
+test("status reports a user that was denied a compaction, but does not advise permitting it", async () => {
   await using cluster = await started();
   const { ctl } = cluster;
   const setUp = ["user add root:r", "user grant-role root root", "user add api:a", "put a 1", "auth enable"];
@@ -66,7 +66,9 @@ test.each(["", "read", "write", "readwrite"])(
       expect((await ctl("compaction 1 --user tenant:t")).error).toContain("permission denied");
       const { out } = await ctl("status --user root:r");
       expect(out).toContain("has denied a compaction to the user api");
-      await ctl(`${/`(user grant-role.*?)`/.exec(out)![1]} --user root:r`);
+      for (const [, step] of out.matchAll(/`((?:user|role) .*?)`/g)) {
+        expect((await ctl(`${step} --user root:r`)).code).toBe(0);
+      }
       expect((await ctl("status --user root:r")).out).not.toMatch(/user api|grant-role/);
       await write("compact_rev_key");
       expect((await ctl("compaction 2 --user api:a")).code).toBe(0);

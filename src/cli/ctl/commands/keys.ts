@@ -263,7 +263,7 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
   summary: "Shows the busiest clients and keys, live",
   description: "Shows the clients and keys that load the members most, every 2 seconds until Ctrl-C. Without a\n" +
     "terminal, or with -w json, it prints once. A prefix ends in *, and its row leaves out the rows below\n" +
-    "it. It needs the root role.",
+    "it. It needs the role keelson:monitor, or root.",
   examples: ["top", "top --once --limit 30"],
   flags: [
     { name: "limit", kind: "uint64", defaultValue: 10n, usage: "rows of each table, at most 100" },

@@ -18,7 +18,8 @@ export const NAMESPACE: Command = {
   name: "namespace",
   group: "Cluster",
   summary: "Manages quotas and rate limits for key prefixes",
-  description: "A namespace is a key prefix with limits of its own. All commands but usage need the root role.\n" +
+  description: "A namespace is a key prefix with limits of its own. Any user may run usage, and the role\n" +
+    "keelson:monitor may also run list. The other commands need the root role.\n" +
     "In names and prefixes, \\xNN stands for any byte and \\\\ for a backslash.",
   examples: ["namespace create acme --prefix /acme/ --bytes 2GiB", "namespace list"],
   subcommands: [{

@@ -2198,7 +2198,8 @@ export const Inspect: GenService<{
   },
   /**
    * Streams the clients and keys that load the cluster most, summed over all members. Each response covers the last 2
-   * seconds, and replaces the previous one. It needs the root role. Members measure only while a call is open.
+   * seconds, and replaces the previous one. It needs the role keelson:monitor, or root. Members measure only while a
+   * call is open.
    *
    * @generated from rpc keelson.v1.Inspect.Top
    */

@@ -894,8 +894,8 @@ export const NamespaceResponseSchema: GenMessage<NamespaceResponse> = /*@__PURE_
  * A tenant is the unit to which limits apply. Normally that is the whole namespace. If the namespace sets `each`, every
  * folder directly below its prefix, called a child, is a tenant: "/teams/" has children such as "/teams/red/".
  *
- * Every method needs a quorum, and all but Usage and CheckPlan need the root role. Names and prefixes may contain any
- * bytes.
+ * Every method needs a quorum, and all but Usage and CheckPlan need the root role. The role keelson:monitor may call
+ * List too, and gets every tenant from Usage. Names and prefixes may contain any bytes.
  *
  * @generated from service keelson.v1.Namespaces
  */

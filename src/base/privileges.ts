@@ -1,0 +1,14 @@
+/** The roles whose names permit a part of what root may do. */
+
+/** What a method may require beyond a login and key permissions. The role root has every privilege. */
+export type Privilege = "admin" | "monitor" | "compactor";
+
+/**
+ * The role that has each privilege (frozen). All but root are ordinary roles, which an operator adds and grants. Their
+ * names count only in checks before the WAL, because etcd's members must apply every entry as ours do.
+ */
+export const PRIVILEGE_ROLES: Readonly<Record<Privilege, string>> = {
+  admin: "root",
+  monitor: "keelson:monitor",
+  compactor: "keelson:compactor",
+};

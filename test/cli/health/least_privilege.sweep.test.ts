@@ -1,0 +1,63 @@
+/** What the roles keelson:monitor and keelson:compactor let an operator's commands do, and what they do not. */
+
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { startServer } from "../../http/support.ts";
+import { runTool } from "../tool.ts";
+
+const VALUE = "the-hidden-value";
+let server: Awaited<ReturnType<typeof startServer>>;
+
+function ctl(line: string) {
+  const environment = { ETCDCTL_ENDPOINTS: server.url, ETCDCTL_COMMAND_TIMEOUT: "2m" };
+  return runTool(line.split(" "), { program: "keelson", environment });
+}
+
+beforeAll(async () => {
+  server = await startServer();
+  const setUp = [
+    ...["monitor", "compactor"].flatMap((name) => [
+      `role add keelson:${name}`,
+      `user add ${name}:word`,
+      `user grant-role ${name} keelson:${name}`,
+    ]),
+    ...["user add root:word", "user grant-role root root", "user add other:word"],
+    ...["namespace create shop --prefix /shop/", `put /shop/a ${VALUE}`, `put /shop/b ${VALUE}`, "auth enable"],
+  ];
+  for (const line of setUp) expect((await ctl(line)).code).toBe(0);
+});
+afterAll(() => server.stop());
+
+test.each(["status", "status -w json", "doctor", "top --once", "top -w json"])("a monitor runs %s", async (line) => {
+  const { out, error } = await ctl(`${line} --user monitor:word`);
+  expect(out).not.toBe("");
+  expect(out + error).not.toMatch(new RegExp(`permission denied|${VALUE}`));
+});
+
+test.each(["namespace list", "namespace list -w json", "namespace usage /shop/"])(
+  "a monitor gets the tenants from %s",
+  async (line) => {
+    expect(await ctl(`${line} --user monitor:word`)).toMatchObject({ code: 0, out: expect.stringContaining("shop") });
+    expect((await ctl(`${line} --user other:word`)).out).not.toContain("shop ");
+  },
+);
+
+test.each([
+  ["monitor", "get /shop/a"],
+  ["monitor", "history /shop/a"],
+  ["monitor", "put /shop/a 1"],
+  ["monitor", "compaction 2"],
+  ["monitor", "namespace delete shop"],
+  ["monitor", "user list"],
+  ["compactor", "get /shop/a"],
+  ["compactor", "put compact_rev_key 1"],
+  ["compactor", "top --once"],
+  ["compactor", "defrag"],
+])("a %s is denied %s", async (user, line) => {
+  expect((await ctl(`${line} --user ${user}:word`)).error).toContain("permission denied");
+});
+
+test("a compactor compacts until it loses the role", async () => {
+  expect((await ctl("compaction 2 --user compactor:word")).code).toBe(0);
+  await ctl("user revoke-role compactor keelson:compactor --user root:word");
+  expect((await ctl("compaction 3 --user compactor:word")).error).toContain("permission denied");
+});
