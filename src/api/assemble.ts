@@ -1,5 +1,6 @@
 /** Connects the services to a member or a proxy, and wraps them in the interceptors. */
 import { assert } from "../base/assert.ts";
+import type { KeySpan } from "../base/key_spans.ts";
 import type { AuditLog } from "../io/audit.ts";
 import type { Clock } from "../io/clock.ts";
 import { ANONYMOUS, type Member } from "../member/mod.ts";
@@ -10,6 +11,7 @@ import { FrequentHeartbeats } from "./frequent_heartbeats.ts";
 import type { HostOptions } from "./host.ts";
 import { type InspectOptions, SlowCalls } from "./inspect/mod.ts";
 import {
+  chosenReads,
   withAccessChecks,
   withAudit,
   withClientLimits,
@@ -30,6 +32,8 @@ export interface ServiceOptions extends HostOptions, InspectOptions {
   readonly tracer?: Tracer;
   /** The audit log in which calls are recorded. Default: nothing is audited. */
   readonly audit?: AuditLog;
+  /** The keys whose reads the audit log records. Default: none. */
+  readonly auditedReads?: readonly KeySpan[];
   /** Counters for the metrics. Default: private ones. */
   readonly metrics?: ApiMetrics;
   /** Whether the latency of each call is measured. Default: false. */
@@ -48,9 +52,12 @@ export function services(member: Member, options: ServiceOptions): Method[] {
   const derived = derivedMethods({ local, clock, member, frequent, checkCluster: (call) => checkMember(member, call) });
 
   const limited = withLoadCounting(withClientLimits([...own, ...derived], clock, renewedTokens), member.loadMeter);
-  const audited = audit === undefined
-    ? limited
-    : withAudit(limited, { log: audit, clock, access: member.facade.access });
+  const audited = audit === undefined ? limited : withAudit(limited, {
+    log: audit,
+    clock,
+    access: member.facade.access,
+    isChosen: chosenReads(options.auditedReads ?? []),
+  });
   const checked = frequent.offerIn(withMetadataChecks(withCredentialEnds(audited, member), member, metrics));
   const traced = tracer === undefined ? checked : withStreamSpans(checked, tracer, clock);
   return withSlowCallWarning(traced, { clock, log, warningMs, phases: member.phases, tracer, slowCalls })

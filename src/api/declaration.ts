@@ -3,6 +3,7 @@
  * gRPC proxy on the others. Only heartbeats and the log of slow calls select their methods by name instead.
  */
 import type { Privilege } from "../base/privileges.ts";
+import type { AuditedKey } from "../io/audit.ts";
 import type { RpcError } from "../transport/rpc/call/mod.ts";
 
 /** The permission that a method requires while authentication is enabled. */
@@ -23,7 +24,7 @@ export type Access =
 export type Effect =
   /** The call neither reads nor changes data, and is never audited. */
   | "none"
-  /** The call reads data. It is audited only if it is refused. */
+  /** The call reads data. It is audited if it is refused, or if its keys are in `--audit-read-prefixes`. */
   | "read"
   /**
    * The call renews a lease, so a read-only console refuses it. Renewals are frequent, so only refusals are audited.
@@ -31,12 +32,6 @@ export type Effect =
   | "renewal"
   /** The call is always audited, and a read-only console refuses it. */
   | "write";
-
-export interface AuditedKey {
-  readonly use: "put" | "delete" | "read" | "compare" | "watch" | "lock" | "unlock" | "elect" | "grant" | "revoke";
-  readonly key: Uint8Array;
-  readonly rangeEnd?: Uint8Array;
-}
 
 /** What the audit log records of a message. It must never contain a value, a password or a token. */
 export interface AuditSubject {
@@ -66,7 +61,10 @@ export interface Declaration<Request, Response> {
   /** The method serves callers without credentials, who learn from its response that they must log in. */
   readonly needsNoUser?: true;
   readonly effect: Effect | ((request: Request) => "read" | "write");
-  /** Selects what the audit log records about a request. Default: only the method, the caller and the result. */
+  /**
+   * Selects what the audit log records about a request. A method that returns values must name their keys here as a
+   * "read", or pass them to `Call.noteKeys`. Default: only the method, the caller and the result.
+   */
   readonly audit?: (request: Request) => AuditSubject;
   /**
    * Selects what the audit log records about a successful write from its response, instead of from its request. That

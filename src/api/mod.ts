@@ -14,7 +14,7 @@
  *
  * Read: services/cluster, as an example; declaration, implementation, implement (request, surplus_fields, response,
  * pending_response, message_streams), service, host, errors, frequent_heartbeats, renewed_tokens, foreign_watchers,
- * api_metrics; writes/, services/, inspect/, idempotency; catalog, interceptors/, assemble.
+ * api_metrics, audited_keys; writes/, services/, inspect/, idempotency; catalog, interceptors/, assemble.
  */
 export { ApiMetrics } from "./api_metrics.ts";
 export { services, withBuiltOnServices } from "./assemble.ts";
@@ -22,7 +22,7 @@ export { declaredMethods, DIRECT_PATHS, serviceDescriptors } from "./catalog.ts"
 export { allErrors, ApiError } from "./errors.ts";
 export { implement } from "./implement.ts";
 export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
-export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";
+export { AUDIT_NAME_SIZE_MAX, auditOwnChanges, withoutChanges } from "./interceptors/mod.ts";
 export { type Renewal, RenewedTokens } from "./renewed_tokens.ts";
 export { decode, decodeStreamed } from "./request.ts";
 export { fail } from "./response.ts";

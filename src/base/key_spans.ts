@@ -62,6 +62,13 @@ export function contains(spans: readonly KeySpan[], { start, end }: KeySpan): bo
   return found.end === undefined || (end !== undefined && compareBytes(end, found.end) <= 0);
 }
 
+/** Whether the united `spans` contain any key of `span`. */
+export function overlaps(spans: readonly KeySpan[], { start, end }: KeySpan): boolean {
+  const index = firstReaching(spans, start);
+  if (index === spans.length) return false;
+  return end === undefined || (compareBytes(spans[index].start, end) < 0 && compareBytes(start, end) < 0);
+}
+
 export function includes(spans: readonly KeySpan[], key: Uint8Array): boolean {
   const index = firstReaching(spans, key);
   return index < spans.length && compareBytes(spans[index].start, key) <= 0;

@@ -4,6 +4,13 @@
  */
 export type SampledKind = "handshake" | "login" | "request";
 
+/** One operation of a request on a key or a range. */
+export interface AuditedKey {
+  readonly use: "put" | "delete" | "read" | "compare" | "watch" | "lock" | "unlock" | "elect" | "grant" | "revoke";
+  readonly key: Uint8Array;
+  readonly rangeEnd?: Uint8Array;
+}
+
 /** The interface through which other modules write to the audit log. */
 export interface AuditLog {
   /** False if calls must be refused: the audit log cannot be written, and the operator prefers that to losing lines. */

@@ -84,6 +84,7 @@ export { Level } from "./space/mod.ts";
 export { Member } from "./member.ts";
 export {
   byId,
+  type ChangeAudit,
   type Copy,
   COPY_PATH,
   type CopyStore,

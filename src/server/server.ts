@@ -4,7 +4,15 @@ import { hostname } from "node:os";
 import process from "node:process";
 import { isLoopbackEndpoint } from "../base/addresses.ts";
 import { type Condition, conditionOf } from "../base/conditions/condition.ts";
-import { ApiError, ApiMetrics, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
+import {
+  ApiError,
+  ApiMetrics,
+  auditOwnChanges,
+  ClusterEvents,
+  serviceDescriptors,
+  services,
+  withoutChanges,
+} from "../api/mod.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
 import {
   type ClientSettings,
@@ -86,14 +94,15 @@ export async function startServer(
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
   const tasks = new TaskGroup(systemClock);
   const startMs = systemClock.monotonicMs();
+  const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
   const authentication = await AuthenticationSetup.open({
     tasks,
     log,
     disk: systemDisk,
     config,
     environment: process.env,
+    audit: audit && auditOwnChanges(audit),
   });
-  const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
   const onHandshakeRefused = audit && auditHandshake.bind(undefined, audit);
   const security = await openSecurity(config, log, onHandshakeRefused);
   const tracing = await startTracing(config, log);
@@ -439,6 +448,7 @@ function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authenti
     warningUnaryMs: () => live.warningUnaryMs,
     tracer: tracing?.tracer,
     audit,
+    auditedReads: config.audit?.reads,
     console: () => consoleSetting(config, member),
     hasHttpKeys: config.httpKeys,
     grpcUrl: config.listenClientHttpUrls.length > 0 ? config.advertiseClientUrls[0].text : undefined,

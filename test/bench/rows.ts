@@ -1,4 +1,5 @@
 /** Every row of the table and every group, in the order in which they are measured. */
+import { AUDIT_GROUPS, AUDIT_ROWS } from "./audit_rows.ts";
 import { BROWSER_GROUPS, BROWSER_ROWS } from "./browser_rows.ts";
 import { BULK_GROUPS, BULK_ROWS } from "./bulk_rows.ts";
 import { CLIENT_GROUPS, CLIENT_ROWS } from "./client_rows.ts";
@@ -45,6 +46,7 @@ export const ROWS: Row[] = [
   ...TRANSFER_ROWS,
   ...NAMESPACE_ROWS,
   ...INSPECTION_ROWS,
+  ...AUDIT_ROWS,
   ...TAKEOVER_ROWS,
   ...CLUSTER_ROWS,
   ...FAILOVER_ROWS,
@@ -73,6 +75,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...TRANSFER_GROUPS,
   ...NAMESPACE_GROUPS,
   ...INSPECTION_GROUPS,
+  ...AUDIT_GROUPS,
   ...TAKEOVER_GROUPS,
   ...CLUSTER_GROUPS,
   ...FAILOVER_GROUPS,

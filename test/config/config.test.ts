@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { utf8 } from "../../src/base/bytes.ts";
 import { checkBackupFiles } from "../../src/config/backup_settings.ts";
 import { type Config, makeConfig } from "../../src/config/config.ts";
 import { FLAGS, parseArguments, Settings } from "../../src/config/flags/mod.ts";
@@ -362,4 +363,12 @@ test("files with which no backup can be written are refused, but a directory may
   await expect(check(import.meta.dirname, `${import.meta.dirname}/missing`)).rejects.toThrow("ENOENT");
   await expect(check(import.meta.filename)).rejects.toThrow("is not a directory");
   expect(() => configOf(["--max-request-bytes=0"])).toThrow("must be at least");
+});
+
+test("--audit-read-prefixes takes prefixes or *, and refuses what would record nothing", () => {
+  const readsOf = (text: string) => configOf(["--audit-log=stdout", `--audit-read-prefixes=${text}`]).audit!.reads;
+  expect(readsOf("a/,b")).toEqual([{ start: utf8("a/"), end: utf8("a0") }, { start: utf8("b"), end: utf8("c") }]);
+  expect(readsOf("*")).toEqual([{ start: utf8(""), end: undefined }]);
+  expect(() => readsOf("/registry/*/shop/")).toThrow("takes prefixes, not patterns");
+  expect(() => configOf(["--audit-read-prefixes=a/"])).toThrow("--audit-read-prefixes needs --audit-log");
 });

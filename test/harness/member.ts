@@ -13,6 +13,7 @@ import {
 } from "@bufbuild/protobuf";
 import { Budget, type BudgetShare } from "../../src/transport/admission/budget.ts";
 import { type ClientLimits } from "../../src/transport/admission/pools.ts";
+import type { KeySpan } from "../../src/base/key_spans.ts";
 import type { AuditLog } from "../../src/io/audit.ts";
 import type { Entropy } from "../../src/io/entropy.ts";
 import { silentLogger } from "../../src/io/log.ts";
@@ -45,6 +46,7 @@ export interface TestMemberOptions {
   readonly budget?: number;
   readonly limits?: ClientLimits;
   readonly audit?: AuditLog;
+  readonly auditedReads?: readonly KeySpan[];
 }
 
 /** etcd's defaults, but a small log segment, so that a few requests fill one. */
@@ -131,12 +133,13 @@ export class TestMember {
       ...options.member,
     });
     const budget = new Budget(options.budget, options.limits);
-    const { txnOperationsMax, warningUnaryMs, audit } = options;
+    const { txnOperationsMax, warningUnaryMs, audit, auditedReads } = options;
     const methods = servicesOf(member, clock, {
       txnOperationsMax,
       warningUnaryMs: warningUnaryMs === undefined ? undefined : () => warningUnaryMs,
       log: options.member?.log,
       audit,
+      auditedReads,
     });
     return new TestMember(member, methods, disk, clock, budget, fatal, failure);
   }

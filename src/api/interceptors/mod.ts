@@ -8,7 +8,7 @@
  */
 
 export { withAccessChecks } from "./access_checks.ts";
-export { AUDIT_NAME_SIZE_MAX, withAudit } from "./audit/mod.ts";
+export { AUDIT_NAME_SIZE_MAX, auditOwnChanges, chosenReads, withAudit } from "./audit/mod.ts";
 export { withClientLimits } from "./client_limits.ts";
 export { withCredentialEnds } from "./credential_ends.ts";
 export { withLoadCounting } from "./load_counting.ts";

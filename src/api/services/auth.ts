@@ -131,7 +131,9 @@ export const authService = implement(Auth, contextOf, {
     access: "request",
     servesSetup: true,
     effect: "write",
-    audit: aboutUser,
+    audit: ({ name, password, hashedPassword }) => ({
+      about: { user: name, action: password === "" && hashedPassword === "" ? "REMOVE_PASSWORD" : undefined },
+    }),
     async handle(request, context) {
       const hashedPassword = request.password === "" ? request.hashedPassword : await hashPassword(request, context);
       return changePassword({ ...request, password: "", hashedPassword }, context);

@@ -6,6 +6,7 @@ import { assert } from "../../base/assert.ts";
 import { marksText } from "../../base/history/marks.ts";
 import { Watch as EtcdWatch } from "../../gen/etcdserverpb/watch_pb.ts";
 import { ObserveRequestSchema, Watch } from "../../gen/keelson/v1/watch_pb.ts";
+import type { AuditedKey } from "../../io/audit.ts";
 import { TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import {
@@ -14,7 +15,6 @@ import {
   type WatchStreamOptions,
   watchStreamOptionsIn,
 } from "../../transport/wire/mod.ts";
-import type { AuditedKey } from "../declaration.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import { decoderOf } from "../request.ts";
@@ -29,7 +29,7 @@ import { WatchChanges } from "./watch_changes.ts";
 
 /** A Change request may be relayed to another member, so it must fit the size limit of peer requests. */
 const CHANGE_SIZE_MAX = 64 * 1024;
-/** How many create requests of one call are audited. The same limit applies to the operations of a transaction. */
+/** How many create requests of a refused Watch are audited. The same limit applies to the operations of a transaction. */
 const AUDITED_CREATES_MAX = TXN_STEP_OPERATIONS;
 
 const setUp = ({ local, clock, member, frequent }: DerivedHost) => ({
@@ -64,7 +64,7 @@ export const browserWatchService = implement(Watch, setUp, {
     servesGuests: true,
     effect: "read",
     audit: ({ creates }) => ({
-      keys: creates.slice(0, AUDITED_CREATES_MAX).map(({ key, rangeEnd }) => ({ use: "watch", key, rangeEnd })),
+      keys: creates.map(({ key, rangeEnd }) => ({ use: "watch", key, rangeEnd })),
     }),
     sizeLimit: {
       sizeMax: CHANGE_SIZE_MAX,

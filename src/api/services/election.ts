@@ -6,7 +6,7 @@ import { Election } from "../../gen/v3electionpb/election_pb.ts";
 import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
 import { ApiError } from "../errors.ts";
 import { implement } from "../implement.ts";
-import { createdAt, LeaseQueue, put, remove, sessionLease } from "./lease_queue.ts";
+import { createdAt, LeaseQueue, put, queueRange, remove, sessionLease } from "./lease_queue.ts";
 import { LocalClient, reserveWaitingCall, withLocalClient } from "./local_client.ts";
 import type { DerivedHost } from "./local_services.ts";
 
@@ -48,7 +48,7 @@ export const electionService = implement(Election, ({ local, member }: DerivedHo
   leader: {
     access: "request",
     effect: "read",
-    audit: ({ name }) => ({ keys: [{ use: "read", key: name }] }),
+    audit: ({ name }) => ({ keys: [{ use: "read", ...queueRange(name) }] }),
     mayBlock: true,
     dropsEtcdCodes: true,
     handle: withLocalClient(async ({ name }, client) => {
@@ -60,7 +60,7 @@ export const electionService = implement(Election, ({ local, member }: DerivedHo
   observe: {
     access: "request",
     effect: "read",
-    audit: ({ name }) => ({ keys: [{ use: "read", key: name }] }),
+    audit: ({ name }) => ({ keys: [{ use: "read", ...queueRange(name) }] }),
     lastsAs: "observer",
     async *handle({ name }, context) {
       const release = reserveWaitingCall(context);

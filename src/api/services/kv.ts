@@ -8,8 +8,8 @@ import { CompactionResponseSchema, KV } from "../../gen/etcdserverpb/kv_pb.ts";
 import type { Caller, StateFacade } from "../../member/mod.ts";
 import { type FoundRange, isReadOnly } from "../../state/apply/mod.ts";
 import type { Call, UnaryCall } from "../../transport/rpc/call/mod.ts";
-import { decodeRangeRequest, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
-import type { AuditedKey } from "../declaration.ts";
+import { decodeRangeRequest, type RangeRequest } from "../../transport/wire/mod.ts";
+import { aboutRange, keysOfDelete, keysOfPut, keysOfTxn } from "../audited_keys.ts";
 import { type ApiError, fromRead, fromRefusal } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
@@ -32,7 +32,7 @@ export const kvService = implement(KV, setUp, {
     access: "request",
     servesGuests: true,
     effect: "read",
-    audit: ({ key, rangeEnd }) => ({ keys: [{ use: "read", key, rangeEnd }] }),
+    audit: aboutRange,
     onLearner: ({ serializable }) => serializable,
     handle(request, { facade }, call, caller) {
       const refusal = checkRange(request) ?? admitRead(request, facade, call, caller);
@@ -49,7 +49,7 @@ export const kvService = implement(KV, setUp, {
     access: "request",
     servesGuests: true,
     effect: "read",
-    audit: ({ key, rangeEnd }) => ({ keys: [{ use: "read", key, rangeEnd }] }),
+    audit: aboutRange,
     handle(request, { facade, call, caller, limits }) {
       const refusal = checkRangeStream(request) ?? admitRead(request, facade, call, caller);
       if (refusal !== undefined) return fail(call, refusal);
@@ -59,14 +59,14 @@ export const kvService = implement(KV, setUp, {
   put: encoded(PUT.decode, {
     access: "request",
     effect: "write",
-    audit: ({ key }) => ({ keys: [{ use: "put", key }] }),
+    audit: (put) => ({ keys: keysOfPut(put) }),
     handle: (request, { facade }, call, caller, bytes) =>
       prepareWrite(PUT, request, { facade, call, caller, bytes }, EXECUTE),
   }),
   deleteRange: encoded(DELETE_RANGE.decode, {
     access: "request",
     effect: "write",
-    audit: ({ key, rangeEnd }) => ({ keys: [{ use: "delete", key, rangeEnd }] }),
+    audit: (deletion) => ({ keys: keysOfDelete(deletion) }),
     handle: (request, { facade }, call, caller, bytes) =>
       prepareWrite(DELETE_RANGE, request, { facade, call, caller, bytes }, EXECUTE),
   }),
@@ -74,7 +74,7 @@ export const kvService = implement(KV, setUp, {
     access: "request",
     servesGuests: true,
     effect: ({ txn, isWhole }) => isWhole && isReadOnly(txn) ? "read" : "write",
-    audit: ({ txn }) => ({ keys: keysOf(txn) }),
+    audit: ({ txn }) => ({ keys: keysOfTxn(txn) }),
     handle: (request, { facade, limits }, call, caller, bytes) =>
       prepareWrite(TXN, request, { facade, call, caller, bytes, limits }, EXECUTE),
   }),
@@ -99,17 +99,4 @@ function admitRead(
 ): ApiError | undefined {
   const refusal = facade.namespaces.admitRead(caller, call, key, rangeEnd);
   return refusal && fromRefusal(refusal);
-}
-
-/** Appends the keys of the comparisons and of both branches to `keys`. */
-function keysOf({ compare, success, failure }: TxnRequest, keys: AuditedKey[] = []): AuditedKey[] {
-  const add = (use: AuditedKey["use"], { key, rangeEnd }: Omit<AuditedKey, "use">) => keys.push({ use, key, rangeEnd });
-  for (const comparison of compare) add("compare", comparison);
-  for (const operation of [...success, ...failure]) {
-    if (operation.kind === "put") add("put", operation.put);
-    else if (operation.kind === "delete") add("delete", operation.delete);
-    else if (operation.kind === "range") add("read", operation.range);
-    else if (operation.kind === "txn") keysOf(operation.txn, keys);
-  }
-  return keys;
 }

@@ -32,6 +32,7 @@ import {
   txnHasEmptyEnd,
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
+import { lazyKeysOfTxn } from "../audited_keys.ts";
 import { ApiError } from "../errors.ts";
 import type { HostOptions } from "../host.ts";
 import { decode, decoderOf, decodingError } from "../request.ts";
@@ -121,7 +122,9 @@ function* assessLongTxn(context: TxnContext): Steps<Demand<TxnPlan | undefined>>
     const isValid = error instanceof DepthError && (yield* countDepth(context.bytes)) <= TXN_DEPTH_VALID_MAX;
     throw isValid ? ApiError.TOO_MANY_OPERATIONS : decodingError(error);
   }
-  return yield* assessTxnInSteps(txn, context);
+  const demand = yield* assessTxnInSteps(txn, context);
+  if (demand.objection === undefined) context.call.noteKeys?.(lazyKeysOfTxn(txn));
+  return demand;
 }
 
 /** Assesses a transaction that fits one step. It does the same as `assessTxnInSteps`, with fewer generators. */

@@ -50,6 +50,11 @@ export interface Acquired {
   readonly header: ResponseHeader;
 }
 
+/** Returns the range of all keys in the queue of a lock or an election. */
+export function queueRange(name: Uint8Array): { key: Uint8Array; rangeEnd: Uint8Array } {
+  return { key: concatBytes([name, utf8("/")]), rangeEnd: concatBytes([name, utf8("0")]) };
+}
+
 /** The queue of contenders for a lock or an election. Each has a key `<name>/<lease ID in lower-case hex>`. */
 export class LeaseQueue {
   readonly #client: LocalClient;
@@ -58,8 +63,7 @@ export class LeaseQueue {
 
   constructor(client: LocalClient, name: Uint8Array) {
     this.#client = client;
-    this.#prefix = concatBytes([name, utf8("/")]);
-    this.#prefixEnd = concatBytes([name, utf8("0")]);
+    ({ key: this.#prefix, rangeEnd: this.#prefixEnd } = queueRange(name));
   }
 
   /** All keys of the queue. */

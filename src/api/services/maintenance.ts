@@ -112,6 +112,7 @@ export const maintenanceService = implement(Maintenance, setUp, {
     needsNoQuorum: true,
     // A snapshot discloses all keys, values and password hashes, so it is audited like a write.
     effect: "write",
+    audit: () => ({ keys: [{ use: "read", key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }] }),
     onLearner: true,
     whileBehind: true,
     // A snapshot's contents are fixed when it begins, so the stream needs no leader.

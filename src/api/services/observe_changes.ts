@@ -54,6 +54,9 @@ export class ObservedChanges extends BrowserWatch {
     this.#refusal = reason;
   }
 
+  /** The audit log has recorded the call with its first message, so its watcher gets no line. */
+  override noteKeys(): void {}
+
   /**
    * Fails the call because its watcher was canceled. Unless the watcher was refused, its revision has been compacted.
    */

@@ -314,6 +314,7 @@ class WatchSession implements WatchOwner {
     const isOver = tenant instanceof NamespaceRefusal;
     const refusal = denied !== undefined ? fromApply(denied) : isOver ? fromRefusal(tenant) : limit && NO_ROOM[limit];
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);
+    else this.#call.noteKeys?.([{ use: "watch", key: request.key, rangeEnd: request.rangeEnd }]);
     const id = this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));
     if (!isOver) this.#tenantWatchers.add(id, tenant);
     if (id !== undefined) this.#foreignWatchers.check(request.startRevision);

@@ -411,6 +411,7 @@ const AUDIT = group("Audit", [
     '{"maxsize": 100, "maxage": 0, "maxbackups": 10, "localtime": false, "compress": false}',
     "Rotation of the audit log: megabytes, days and files to keep.",
   ),
+  own("audit-read-prefixes", "list", "", "Key prefixes whose reads the audit log also records, or * for all keys."),
   own(
     "audit-strict",
     "bool",

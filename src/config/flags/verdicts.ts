@@ -39,6 +39,7 @@ export const PROTECTION_FLAGS: readonly string[] = [
   "auth-users-file",
   "auth-guest-role",
   "audit-log",
+  "audit-read-prefixes",
   "audit-strict",
   "backup-key-file",
 ];

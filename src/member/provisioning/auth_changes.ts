@@ -1,15 +1,12 @@
-import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import {
-  AuthEnableRequestSchema,
-  AuthRoleAddRequestSchema,
-  AuthRoleGrantPermissionRequestSchema,
-  AuthRoleRevokePermissionRequestSchema,
-  AuthUserAddRequestSchema,
-  AuthUserChangePasswordRequestSchema,
-  AuthUserDeleteRequestSchema,
-  AuthUserGrantRoleRequestSchema,
-  AuthUserRevokeRoleRequestSchema,
-} from "../../gen/etcdserverpb/auth_pb.ts";
+  create,
+  type DescMessage,
+  type DescMethod,
+  type DescMethodUnary,
+  type MessageInitShape,
+  toBinary,
+} from "@bufbuild/protobuf";
+import { Auth } from "../../gen/etcdserverpb/auth_pb.ts";
 import type { AuthStore, Permission } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
@@ -18,6 +15,14 @@ import type { StateFacade } from "../facade/mod.ts";
 export interface ChangedMember {
   readonly keyspace: Keyspace;
   readonly facade: StateFacade;
+}
+
+/** Records the changes in the audit log. */
+export interface ChangeAudit {
+  /** Throws while no change may be made, because it could not be recorded. */
+  check(): void;
+  /** `request` is that of an administrator's call of `method`. A change that has an error may still have been applied. */
+  record(method: DescMethod, request: Uint8Array, error: string | undefined): void;
 }
 
 /** Errors which mean that another member took the same step first. */
@@ -30,9 +35,11 @@ const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permissi
 export class AuthChanges {
   readonly #member: ChangedMember;
   readonly #beforeEach: () => void;
+  readonly #audit: ChangeAudit | undefined;
 
   /** `beforeEach` prevents a change by throwing. */
-  constructor(member: ChangedMember, beforeEach: () => void) {
+  constructor(member: ChangedMember, beforeEach: () => void, audit?: ChangeAudit) {
+    this.#audit = audit;
     this.#member = member;
     this.#beforeEach = beforeEach;
   }
@@ -57,59 +64,62 @@ export class AuthChanges {
   }
 
   enable(): Promise<boolean> {
-    return this.#propose(RaftOperation.AUTH_ENABLE, AuthEnableRequestSchema, {});
+    return this.#propose(RaftOperation.AUTH_ENABLE, Auth.method.authEnable, {});
   }
 
   addRole(name: string): Promise<boolean> {
-    return this.#propose(RaftOperation.AUTH_ROLE_ADD, AuthRoleAddRequestSchema, { name });
+    return this.#propose(RaftOperation.AUTH_ROLE_ADD, Auth.method.roleAdd, { name });
   }
 
   grantPermission(name: string, { type, key, rangeEnd }: Permission): Promise<boolean> {
     const grant = { name, perm: { permType: type, key, rangeEnd } };
-    return this.#propose(RaftOperation.AUTH_ROLE_GRANT_PERMISSION, AuthRoleGrantPermissionRequestSchema, grant);
+    return this.#propose(RaftOperation.AUTH_ROLE_GRANT_PERMISSION, Auth.method.roleGrantPermission, grant);
   }
 
   revokePermission(role: string, { key, rangeEnd }: Permission): Promise<boolean> {
     const revoke = { role, key, rangeEnd };
-    return this.#propose(RaftOperation.AUTH_ROLE_REVOKE_PERMISSION, AuthRoleRevokePermissionRequestSchema, revoke);
+    return this.#propose(RaftOperation.AUTH_ROLE_REVOKE_PERMISSION, Auth.method.roleRevokePermission, revoke);
   }
 
   addUser(name: string, hashedPassword: string): Promise<boolean> {
-    return this.#propose(RaftOperation.AUTH_USER_ADD, AuthUserAddRequestSchema, { name, hashedPassword });
+    return this.#propose(RaftOperation.AUTH_USER_ADD, Auth.method.userAdd, { name, hashedPassword });
   }
 
   deleteUser(name: string): Promise<boolean> {
-    return this.#propose(RaftOperation.AUTH_USER_DELETE, AuthUserDeleteRequestSchema, { name }, ["user_not_found"]);
+    return this.#propose(RaftOperation.AUTH_USER_DELETE, Auth.method.userDelete, { name }, ["user_not_found"]);
   }
 
   changePassword(name: string, hashedPassword: string): Promise<boolean> {
     const change = { name, hashedPassword };
-    return this.#propose(RaftOperation.AUTH_USER_CHANGE_PASSWORD, AuthUserChangePasswordRequestSchema, change);
+    return this.#propose(RaftOperation.AUTH_USER_CHANGE_PASSWORD, Auth.method.userChangePassword, change);
   }
 
   grantRole(user: string, role: string): Promise<boolean> {
-    return this.#propose(RaftOperation.AUTH_USER_GRANT_ROLE, AuthUserGrantRoleRequestSchema, { user, role });
+    return this.#propose(RaftOperation.AUTH_USER_GRANT_ROLE, Auth.method.userGrantRole, { user, role });
   }
 
   revokeRole(name: string, role: string): Promise<boolean> {
     const alreadyDone = [...ALREADY_DONE, "user_not_found"];
     const revoke = { name, role };
-    return this.#propose(RaftOperation.AUTH_USER_REVOKE_ROLE, AuthUserRevokeRoleRequestSchema, revoke, alreadyDone);
+    return this.#propose(RaftOperation.AUTH_USER_REVOKE_ROLE, Auth.method.userRevokeRole, revoke, alreadyDone);
   }
 
   #propose<Schema extends DescMessage>(
     operation: number,
-    schema: Schema,
+    method: DescMethodUnary<Schema, DescMessage>,
     request: MessageInitShape<Schema>,
     alreadyDone: readonly string[] = ALREADY_DONE,
   ): Promise<boolean> {
     return new Promise((resolve, reject) => {
       this.#beforeEach();
-      const body = toBinary(schema, create(schema, request));
+      this.#audit?.check();
+      const body = toBinary(method.input, create(method.input, request));
       const { facade } = this.#member;
       facade.propose(facade.ownCaller, operation, body, (outcome, failure) => {
         const error = failure ?? outcome?.error;
-        if (error === undefined || alreadyDone.includes(error)) resolve(error === undefined);
+        if (error !== undefined && alreadyDone.includes(error)) return resolve(false);
+        this.#audit?.record(method, body, error);
+        if (error === undefined) resolve(true);
         else reject(new Error(error));
       });
     });

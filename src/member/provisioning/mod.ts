@@ -19,6 +19,7 @@
  * replaced_passwords, reconciler, users_record, standing, provisioner.
  */
 
+export type { ChangeAudit } from "./auth_changes.ts";
 export type { Declarations, DeclaredPermission, DeclaredRole } from "./declarations.ts";
 export { byId, EMPTY_LEDGER, type Item, type Ledger } from "./ledger.ts";
 export {

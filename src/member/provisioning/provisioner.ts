@@ -3,7 +3,7 @@ import type { Crypto } from "../../io/crypto.ts";
 import { type AuthStore, ROOT } from "../../state/auth/mod.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import type { Read } from "../common/mod.ts";
-import { AuthChanges, type ChangedMember } from "./auth_changes.ts";
+import { AuthChanges, type ChangeAudit, type ChangedMember } from "./auth_changes.ts";
 import type { Declarations } from "./declarations.ts";
 import { isWithinRole, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
 import {
@@ -70,6 +70,8 @@ export interface ProvisionerParts {
   readonly copies: CopyStore;
   /** The absolute path of the users file, or "" without one. */
   readonly path: string;
+  /** Undefined without an audit log. */
+  readonly audit: ChangeAudit | undefined;
 }
 
 /** What a pass would do with a member's declarations. */
@@ -116,8 +118,10 @@ export class Provisioner {
 
   constructor(parts: ProvisionerParts) {
     this.#parts = parts;
-    this.#changes = new AuthChanges(parts.member, () => this.#checkPass?.());
-    const role = new RecordRole(USERS_RECORD_ROLE, this.#changes);
+    const checkPass = (): void => this.#checkPass?.();
+    this.#changes = new AuthChanges(parts.member, checkPass, parts.audit);
+    // The record gives no user access, so its entries stay out of the audit log.
+    const role = new RecordRole(USERS_RECORD_ROLE, new AuthChanges(parts.member, checkPass));
     this.#record = new UsersRecord(role);
     this.#replaced = new ReplacedPasswords(role, this.#changes);
     this.#reconciler = new Reconciler(this.#changes, parts.identification);

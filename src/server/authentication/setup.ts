@@ -7,6 +7,7 @@ import { systemCrypto } from "../../io/system/mod.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import {
+  type ChangeAudit,
   COPY_PATH,
   type Declarations,
   LEDGER_PATH,
@@ -51,6 +52,8 @@ export interface AuthenticationParts {
   readonly log: Logger;
   readonly disk: Disk;
   readonly environment: Environment;
+  /** Records the changes of users and roles. Default: they are not audited. */
+  readonly audit?: ChangeAudit;
   readonly config: OpenAccessConfig & Pick<Config, "dataDir"> & Partial<Pick<Config, "provider">>;
 }
 
@@ -107,7 +110,7 @@ export class AuthenticationSetup {
    * applied all that was committed before it started.
    */
   async start(member: Member): Promise<void> {
-    const { tasks, log, disk, config, environment } = this.#parts;
+    const { tasks, log, disk, config, environment, audit } = this.#parts;
     if (!member.facade.access.isEnabled) refuse(openAddressProblem(config, environment));
     const { provider, clientSecurity } = config;
     const byOidc = (user: string): boolean => provider !== undefined && isProviderName(user, provider);
@@ -119,7 +122,7 @@ export class AuthenticationSetup {
     const local = await this.#openLedger(member);
     const copies = await openCopyFile(disk, `${config.dataDir}/${COPY_PATH}`);
     const path = config.authUsersFile && resolve(config.authUsersFile);
-    const provisioner = new Provisioner({ member, crypto: systemCrypto, identification, local, copies, path });
+    const provisioner = new Provisioner({ member, crypto: systemCrypto, identification, local, copies, path, audit });
     // Only a new cluster needs a valid users file. A typing error must not keep another down after a power failure.
     if (provisioner.isClusterNew) this.#lastRead = this.#file?.read();
     if (provisioner.isClusterNew && requiresAuthentication(environment)) this.checkFounding();

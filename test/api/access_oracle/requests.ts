@@ -43,7 +43,7 @@ export const LEASES = [1n, 2n, 3n];
 /** The last two are ordinary roles too: they are added, deleted and given key permissions like the others. */
 export const ROLES = ["reader", "keelson:monitor", "keelson:compactor"];
 /** The keys are sorted. "b/1" is a place in the queue for the lock "b". */
-const KEYS = ["a", "a\0", "ab", "b", "b/1", "c", "d"];
+export const KEYS = ["a", "a\0", "ab", "b", "b/1", "c", "d"];
 const BEHIND = "e";
 const UNKNOWN_LEASE = 9n;
 const UNKNOWN_MEMBER = 7n;

@@ -17,6 +17,8 @@ import { UsersFile } from "../../../src/server/authentication/users_file.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { SimulatedCluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
+import { auditOwnChanges } from "../../../src/api/mod.ts";
+import type { AuditLog } from "../../../src/io/audit.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
 import { MetricsPage } from "../../../src/observability/mod.ts";
 import { usersFileMetrics } from "../../../src/server/authentication/mod.ts";
@@ -60,11 +62,19 @@ async function begin(
   server: { member: Member; clock: SimulatedClock; disk: Disk },
   settings: object,
   environment: Environment = {},
+  audit?: AuditLog,
 ) {
   const log = new RecordingLog();
   const config = { ...NO_SETTINGS, ...settings };
   const tasks = new TaskGroup(server.clock);
-  const setup = await AuthenticationSetup.open({ tasks, log, disk: server.disk, environment, config });
+  const setup = await AuthenticationSetup.open({
+    tasks,
+    log,
+    disk: server.disk,
+    environment,
+    config,
+    audit: audit && auditOwnChanges(audit),
+  });
   return { log, setup, tasks, started: setup.start(server.member) };
 }
 
@@ -73,6 +83,49 @@ async function run(server: TestMember, settings: object, environment: Environmen
   await server.clock.run(started);
   return log;
 }
+
+test("the audit log has what the users file grants and revokes, and a strict one that fails holds both back", async () => {
+  const server = await startMember();
+  const lines: string[] = [];
+  const audit = { takesCalls: true, write: (fields: string) => void lines.push(`{${fields}}`) };
+  const take = () =>
+    lines.splice(0).map((line) => {
+      const { user, proof, code, method, about = {}, keys = [] } = JSON.parse(line);
+      expect({ user, proof, code }).toEqual({ user: "", proof: "configuration", code: "OK" });
+      return [method.split("/")[2], ...[about, ...keys].flatMap(Object.values)].join(" ");
+    });
+  const { started } = await begin(server, { ...SECRET, ...declare() }, {}, audit);
+  await server.clock.run(started);
+  await server.clock.advance(3000);
+  expect(take()).toEqual([
+    "RoleAdd root",
+    "UserAdd root",
+    "UserGrantRole root root",
+    "RoleAdd app",
+    "RoleGrantPermission app READWRITE grant a c",
+    "RoleGrantPermission app READWRITE grant a",
+    "UserAdd ann",
+    "UserGrantRole ann app",
+    "AuthEnable",
+  ]);
+
+  audit.takesCalls = false;
+  declare(
+    "roles: [{ name: app, permissions: [{ access: readwrite, key: a }] }]\nusers: [{ name: ann, roles: [root] }]",
+  );
+  await server.clock.advance(15_000);
+  expect(take()).toEqual([]);
+  expect(server.member.facade.access.rolesOf("ann")).toEqual(["app"]);
+
+  audit.takesCalls = true;
+  await server.clock.advance(15_000);
+  expect(take().sort()).toEqual([
+    "RoleRevokePermission app revoke a c",
+    "UserChangePassword ann REMOVE_PASSWORD",
+    "UserGrantRole ann root",
+    "UserRevokeRole ann app",
+  ]);
+});
 
 test("a new cluster with a secret is closed, and root can get a password later", async () => {
   const server = await startMember();

@@ -6,17 +6,15 @@ import {
   type MessageBody,
   type RpcError,
   type StreamCall,
-  tryLater,
   type UnaryCall,
 } from "../../../transport/rpc/call/mod.ts";
+import type { AuditedKey } from "../../../io/audit.ts";
 import type { Caller } from "../../../member/mod.ts";
 import { Parts, responseRevision } from "../../../transport/wire/mod.ts";
 import type { ServiceMethod } from "../../service.ts";
-import { type AuditOptions, AuditRecord } from "./record.ts";
+import { type AuditOptions, AuditRecord, NO_AUDIT } from "./record.ts";
 
-const NO_AUDIT = tryLater("AUDIT_LOG_UNAVAILABLE");
-
-/** Records every write, and every call that is refused. */
+/** Records every write, every chosen read, and every call that is refused. */
 export function withAudit(methods: readonly ServiceMethod[], options: AuditOptions): ServiceMethod[] {
   return methods.map((method): ServiceMethod => {
     if (method.effect === "none") return method;
@@ -33,7 +31,8 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
     }
     const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
       checkLog(call);
-      const audited = new AuditedStreamCall(call, new AuditRecord(options, method, call, caller, request));
+      const record = new AuditRecord(options, method, call, caller, request);
+      const audited = record.isChosenRead ? new ChosenStreamCall(call, record) : new AuditedStreamCall(call, record);
       return runAudited(audited.record, () => method.handle(audited, request, caller));
     };
     return { ...method, handle };
@@ -59,6 +58,10 @@ class AuditedUnaryCall extends ForwardedUnaryCall {
   constructor(call: UnaryCall, record: AuditRecord) {
     super(call);
     this.record = record;
+  }
+
+  override noteKeys(keys: Iterable<AuditedKey>): void {
+    this.record.replaceKeys(keys);
   }
 
   override reply(message: Uint8Array): void {
@@ -99,5 +102,22 @@ class AuditedStreamCall extends ForwardedStreamCall {
 
   override refused(request: Uint8Array, error: RpcError): void {
     this.record.writeRefused(request, error);
+  }
+
+  override noteKeys(keys: Iterable<AuditedKey>): void {
+    this.record.writeWatcher(keys);
+  }
+}
+
+/** A stream that reads chosen keys. It is a class of its own, so that other streams' messages pass no further check. */
+class ChosenStreamCall extends AuditedStreamCall {
+  override send(message: Uint8Array): boolean {
+    this.record.writeStart();
+    return super.send(message);
+  }
+
+  override sendBody(body: MessageBody): boolean {
+    this.record.writeStart();
+    return super.sendBody(body);
   }
 }

@@ -1,32 +1,42 @@
 /** The subject of a request as JSON fields, within the size limit of a line. */
 import { base64, utf8Text } from "../../../base/bytes.ts";
-import type { AuditedKey, AuditSubject } from "../../declaration.ts";
+import type { AuditedKey } from "../../../io/audit.ts";
+import type { AuditSubject } from "../../declaration.ts";
+import type { IsChosen } from "./chosen_reads.ts";
 
 /** Names and keys are truncated to this many characters or bytes. The line gives the full size of a truncated key. */
 export const AUDIT_NAME_SIZE_MAX = 1024;
-/** Once a line's keys take this many characters, further keys are omitted and only their number is written. */
+/**
+ * Once a line's keys take this many characters, further keys are omitted and only their number is written. Chosen reads
+ * have this much for themselves, so that other keys cannot push them out of the line.
+ */
 export const AUDIT_RANGES_SIZE_MAX = 8 * 1024;
 
 /**
  * JSON without braces, such as `"about":{"role":"r"},"keys":[{"do":"revoke","key":"a","end":"b"}]`. It may be empty.
  */
-export function subjectText({ about, keys = [] }: AuditSubject): string {
-  const keysField = keysText(keys);
+export function subjectText({ about, keys = [] }: AuditSubject, isChosen?: IsChosen): string {
+  const keysField = keysText(keys, isChosen);
   if (about === undefined) return keysField;
   const json = JSON.stringify(about, (_, value) => typeof value === "string" ? nameText(value) : value);
   return `"about":${json}${keysField && ","}${keysField}`;
 }
 
-function keysText(keys: Iterable<AuditedKey>): string {
+function keysText(keys: Iterable<AuditedKey>, isChosen: IsChosen | undefined): string {
   let text = "";
+  let chosenSize = 0;
   let leftOutCount = 0;
-  for (const { use, key, rangeEnd } of keys) {
-    if (text.length > AUDIT_RANGES_SIZE_MAX) {
+  for (const operation of keys) {
+    const isChosenRead = isChosen?.(operation) === true;
+    if ((isChosenRead ? chosenSize : text.length - chosenSize) > AUDIT_RANGES_SIZE_MAX) {
       leftOutCount++;
       continue;
     }
+    const { use, key, rangeEnd } = operation;
     const end = rangeEnd?.length ? `,${bytesField("end", rangeEnd)}` : "";
-    text += `${text && ","}{"do":"${use}",${bytesField("key", key)}${end}}`;
+    const entry = `${text && ","}{"do":"${use}",${bytesField("key", key)}${end}}`;
+    text += entry;
+    if (isChosenRead) chosenSize += entry.length;
   }
   return text && `"keys":[${text}]${leftOutCount === 0 ? "" : `,"keysLeftOut":${leftOutCount}`}`;
 }

@@ -6,6 +6,7 @@
  * the hot methods can read and write the wire format without building message objects.
  */
 
+import type { AuditedKey } from "../../../io/audit.ts";
 import type { MemoryBudget } from "../../admission/mod.ts";
 import type { CallMetrics } from "./call_metrics.ts";
 
@@ -110,6 +111,11 @@ export interface Call {
   readonly budget: MemoryBudget;
   /** True once the call has completed, was canceled, timed out or lost its connection. Later responses are dropped. */
   readonly isClosed: boolean;
+  /**
+   * Reports, for the audit log, keys that the start of the call has not shown: all those of a long transaction, or the
+   * range of a watcher that a stream is about to create. On a stream, it throws an RpcError if they must not be read.
+   */
+  noteKeys?(keys: Iterable<AuditedKey>): void;
   /**
    * `listener` runs once, synchronously, if the call ends before the handler has responded to it: CANCELED "context
    * canceled" (client reset, connection lost), DEADLINE_EXCEEDED "context deadline exceeded", UNAVAILABLE (the server

@@ -3,6 +3,7 @@
  * overrides the methods that it needs.
  */
 
+import type { AuditedKey } from "../../../io/audit.ts";
 import type { MemoryBudget } from "../../admission/mod.ts";
 import type { Call, Code, MessageBody, Metadata, RequestPart, RpcError, StreamCall, UnaryCall } from "./call.ts";
 
@@ -42,6 +43,10 @@ abstract class ForwardedCall<Target extends Call> implements Call {
   }
   get isClosed(): boolean {
     return this.target.isClosed;
+  }
+
+  noteKeys(keys: Iterable<AuditedKey>): void {
+    this.target.noteKeys?.(keys);
   }
 
   onCancel(listener: (cause: RpcError) => void): void {

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { declaredMethods } from "../../../../src/api/mod.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
+import { prefixSpan } from "../../../../src/base/key_spans.ts";
 import { AUDIT_RANGES_SIZE_MAX, subjectText } from "../../../../src/api/interceptors/audit/subject.ts";
 import { Permission_Type } from "../../../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../../../src/gen/etcdserverpb/auth_pb.ts";
@@ -11,6 +12,7 @@ import { Lease } from "../../../../src/gen/etcdserverpb/lease_pb.ts";
 import { AlarmRequest_AlarmAction, Maintenance } from "../../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Health } from "../../../../src/gen/grpc/health/v1/health_pb.ts";
+import { Inspect } from "../../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Election } from "../../../../src/gen/v3electionpb/election_pb.ts";
 import { Lock } from "../../../../src/gen/v3lockpb/lock_pb.ts";
 import type { AuditLog, SampledKind } from "../../../../src/io/audit.ts";
@@ -303,4 +305,72 @@ test("while the log takes no lines, and none may be lost, only what others rely 
 test("only health checks and reflection are never audited", () => {
   const unaudited = [...server.methods.keys()].filter((path) => declaredMethods.get(path)!.effect === "none");
   expect(unaudited).toEqual([...server.methods.keys()].filter((path) => path.startsWith("/grpc.")));
+});
+
+describe("with chosen prefixes", () => {
+  const read = (key: string) => ({ request: { case: "requestRange" as const, value: { key: utf8(key) } } });
+  const watch = (key: string) => ({ requestUnion: { case: "createRequest" as const, value: { key: utf8(key) } } });
+
+  beforeEach(async () => {
+    await server.stop();
+    server = await TestMember.start({ audit: lines, auditedReads: [prefixSpan(utf8("s/"))], txnOperationsMax: 1000 });
+  });
+
+  test.each([
+    ["s/", "", true],
+    ["s/a", "", true],
+    ["a", "\0", true],
+    ["a", "s/\0", true],
+    ["a", "s/", false],
+    ["s", "", false],
+    ["s0", "\0", false],
+    ["s/b", "s/a", false],
+  ])("a read from %j to %j is recorded: %p", async (key, rangeEnd, isRecorded) => {
+    await server.call(KV.method.range, { key: utf8(key), rangeEnd: utf8(rangeEnd) });
+    expect(lines.take()).toHaveLength(Number(isRecorded));
+  });
+
+  test("a read names its user and the revision that it has asked for, and no value", async () => {
+    await server.call(KV.method.put, { key: utf8("s/a"), value: utf8(SECRET) });
+    await server.call(KV.method.put, { key: utf8("s/a") });
+    await enableAccess(server, { ann: ["r s/-s0"] });
+    const ann = await logIn(server, "ann");
+    lines.take();
+    await server.call(KV.method.range, { key: utf8("s/a"), revision: 2n }, ann);
+    await server.errorOf(KV.method.range, { key: utf8("s/a"), revision: 9n }, ann);
+    await server.call(Inspect.method.history, { key: utf8("s/a") }, ann);
+    const line = { user: "ann", proof: "simple token", keys: [{ do: "read", key: "s/a" }], code: "OK" };
+    expect(lines.take()).toEqual([
+      { ...line, method: "/etcdserverpb.KV/Range", about: { revision: 2 }, revision: 3 },
+      { ...line, method: "/keelson.v1.Inspect/History" },
+    ]);
+  });
+
+  test("a comparison is a read", async () => {
+    await server.call(KV.method.txn, { compare: [{ key: utf8("s/a") }] });
+    expect(lines.take()).toMatchObject([{ keys: [{ do: "compare", key: "s/a" }] }]);
+  });
+
+  test.each([20, 900])("%d other reads of a transaction do not hide a chosen one", async (count) => {
+    const others = Array.from({ length: count }, (_, i) => read(`${i}`.padEnd(1000, "x")));
+    await server.call(KV.method.txn, { success: [...others, read("s/a")] });
+    const [{ keys, keysLeftOut }] = lines.take() as { keys: object[]; keysLeftOut: number }[];
+    expect(keys.at(-1)).toEqual({ do: "read", key: "s/a" });
+    expect(keys.length + keysLeftOut).toBe(count + 1);
+  });
+
+  test("a stream has a line for each chosen watcher, and gets no further one while no line may be lost", async () => {
+    const stream = server.stream(Watch.method.watch);
+    for (const key of ["a", "s/a", "s/b"]) {
+      stream.send(watch(key));
+      await stream.next();
+    }
+    expect(lines.take().map(({ keys }) => keys)).toEqual([[{ do: "watch", key: "s/a" }], [{
+      do: "watch",
+      key: "s/b",
+    }]]);
+    lines.takesCalls = false;
+    stream.send(watch("s/c"));
+    await expect(stream.next()).rejects.toThrow("the audit log cannot be written");
+  });
 });
