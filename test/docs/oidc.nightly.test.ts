@@ -82,23 +82,23 @@ test.each(EXAMPLES)(
     }),
 );
 
-test("the page's command blocks one person of a group", () =>
+test("the page's declaration blocks one person of a group", () =>
   withExample(FIRST, async (example) => {
     const ann = await tokenOf(ANN);
     expect(await example.read(ann)).toBe(INVOICES);
-    await example.run(blocksOf(sectionOf(OIDC_PAGE, "Block a person"), "sh")[0]);
+    await example.declare(blocksOf(sectionOf(OIDC_PAGE, "Block a person"), "yaml")[0]);
     expect(await example.read(ann)).toContain("permission denied");
     expect(await example.read(await tokenOf({ ...ANN, email: "bob@example.org" }))).toBe(INVOICES);
   }));
 
-test("under the Keycloak recipe, that command blocks a person by the claim that the page names", () =>
+test("under the Keycloak recipe, that declaration blocks a person by the claim that the page names", () =>
   withExample("realms/main", async (example) => {
     const claims = { ...EXAMPLES[1][1], email: ANN.email };
     const ann = await tokenOf(claims);
     const section = sectionOf(OIDC_PAGE, "Block a person");
     const [, claim] = section.match(/Keycloak recipe uses `(\w+)`/)!;
     expect(await example.read(ann)).toBe(INVOICES);
-    await example.run(blocksOf(section, "sh")[0].replace(ANN.email, claims[claim as keyof typeof claims]));
+    await example.declare(blocksOf(section, "yaml")[0].replace(ANN.email, claims[claim as keyof typeof claims]));
     expect(await example.read(ann)).toContain("permission denied");
   }));
 

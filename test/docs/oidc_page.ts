@@ -1,6 +1,6 @@
 /** Runs the examples of docs/oidc.md against a real member, with the commands that the page shows. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execute, type Execution } from "../processes/execute.ts";
 import { MemberProcess } from "../processes/member.ts";
@@ -8,6 +8,7 @@ import { PROJECT_DIRECTORY } from "../runner/cache.ts";
 import { blocksOf } from "./page.ts";
 
 export const OIDC_PAGE: string = readFileSync(join(PROJECT_DIRECTORY, "docs/oidc.md"), "utf8");
+const USERS = "users:\n";
 const BLOCKS = blocksOf(OIDC_PAGE, "sh");
 /** The blocks that start a member. */
 export const OIDC_EXAMPLES: readonly string[] = BLOCKS.filter((block) => block.includes("--auth-oidc-issuer"));
@@ -28,34 +29,44 @@ export interface ExampleOptions {
 export class OidcExample {
   readonly member: MemberProcess;
   readonly #options: ExampleOptions;
-  /** The commands before and after the one that starts the member. */
+  /** The commands before the one that starts the member. */
   readonly #before: readonly string[];
-  readonly #after: readonly string[];
+  readonly #usersPath: string;
 
   /** `text` occurs in exactly one example, and selects it. */
   constructor(text: string, options: ExampleOptions) {
-    const commands = commandsOf(blockWith(text, OIDC_EXAMPLES));
+    const example = blockWith(text, OIDC_EXAMPLES);
+    const commands = commandsOf(example);
     const start = commands.findIndex((command) => command.startsWith("keelson --"));
     this.#options = options;
     this.#before = commands.slice(0, start);
-    // As the page says, an example replaces the first example's commands that contain "oidc".
-    const [exported, , ...first] = commandsOf(OIDC_EXAMPLES[0]);
-    const [variable, value] = exported.replace("export ", "").split("=");
-    const own = commands.slice(start + 1).filter(isAboutOidc);
-    this.#after = first.filter((command) => !isAboutOidc(command)).toSpliced(first.findIndex(isAboutOidc), 0, ...own);
+    const [variable, value] = commandsOf(OIDC_EXAMPLES[0])[0].replace("export ", "").split("=");
+    // As the page says, an example replaces the first example's users, and keeps its roles.
+    const [roles] = fileAfter(OIDC_EXAMPLES[0]).split(USERS);
+    this.#usersPath = join(options.directory, `users-${options.port}.yaml`);
+    writeFileSync(this.#usersPath, roles + USERS + fileAfter(example).split(USERS)[1]);
     this.member = new MemberProcess({
       ...options,
       environment: { [variable]: value },
       dataDirectory: join(options.directory, `member-${options.port}`),
-      flags: [...commands[start].split(/ +/).slice(1), ...options.flags],
+      flags: [
+        ...commands[start].split(/ +/).slice(1).filter((flag) => flag.includes("oidc")),
+        `--auth-users-file=${this.#usersPath}`,
+        ...options.flags,
+      ],
     });
   }
 
   async start(): Promise<void> {
     await this.run(this.#before.join("\n"));
     await this.member.start();
-    await this.run(this.#after.join("\n"));
     await this.run("keelson put invoices/7 paid --user root:secret");
+  }
+
+  /** Adds the one user of a `users` list to the users file, and waits until the member has it. */
+  async declare(list: string): Promise<void> {
+    appendFileSync(this.#usersPath, list.split(USERS)[1]);
+    await this.member.logs(`added user ${/name: "(.*?)"/.exec(list)![1]}`);
   }
 
   /** Returns what the commands print. Throws if one of them fails. */
@@ -92,6 +103,7 @@ function commandsOf(block: string): string[] {
   return block.replaceAll("\\\n", "").trim().split("\n").filter((line) => !line.startsWith("#"));
 }
 
-function isAboutOidc(command: string): boolean {
-  return command.includes("oidc");
+/** Returns the YAML that follows an example. */
+function fileAfter(example: string): string {
+  return blocksOf(OIDC_PAGE.slice(OIDC_PAGE.indexOf(example) + example.length + "```".length), "yaml")[0];
 }
