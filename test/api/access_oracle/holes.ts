@@ -86,7 +86,12 @@ export const HOLES: readonly Hole[] = [
   hole("end of a range", STORE, COVERS, "rights[kind].covers(key, new Uint8Array(0))"),
   hole("difference between reading and writing", STORE, COVERS, "rights.read.covers(key, rangeEnd)"),
   hole("rights that were taken", "src/state/auth/rights.ts", "this.#byUser.delete(username)"),
-  hole("tokens of a deleted user", STORE, "this.#users.has(name) && revokedRevision", "revokedRevision"),
+  hole(
+    "tokens of a deleted user",
+    STORE,
+    "this.#users.has(name) && revokedRevision <= sinceRevision",
+    "revokedRevision <= sinceRevision",
+  ),
   {
     ...hole("tokens from before a new password", STORE, "this.#revokedRevisions.set(name, this.#revision)"),
     preceding: 'this.#changed([name], "loss");\n    ',
