@@ -1,6 +1,7 @@
 /** Every permission check, and the code that remains without it. The oracle must find each of these holes. */
 
 export interface Hole {
+  /** Holes of the same name are opened together. */
   readonly name: string;
   readonly file: string;
   /** The text just before the check, if the file has similar checks. */
@@ -66,6 +67,11 @@ export const HOLES: readonly Hole[] = [
   ...["LeaseGrant", "LeaseRevoke", "LeaseTimeToLive", "MemberList", "Status"].map((name) => openMethod(name)),
   hole("Alarm", MAINTENANCE, "facade.access.checkAdmin(caller)"),
   hole("question for alarms", MAINTENANCE, "facade.access.checkUser(caller)"),
+  // These methods have a second check, which must go together with the first.
+  hole("Alarm", MAINTENANCE, "!isRead && mayLagInAccess(member)", "false"),
+  ...["LeaseGrant", "LeaseRevoke", "question for alarms"].map((name) =>
+    hole(name, "src/member/facade/state_facade.ts", "caller.refusal !== undefined", "false")
+  ),
   // Users and roles.
   hole(
     "administration",

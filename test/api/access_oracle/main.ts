@@ -10,13 +10,14 @@ const CASES_MAX = 20_000;
 
 const { tryCases } = await withChangedSources(withHoles(), () => import("./trial.ts"));
 
+const names = new Set(HOLES.map(({ name }) => name));
 const missed: string[] = [];
-for (const { name } of HOLES) {
+for (const name of names) {
   openHole(name);
   const { difference } = await tryCases(1, CASES_MAX);
   if (difference === undefined) missed.push(name);
   console.log(`${name}: ${difference ?? `not found in ${CASES_MAX} cases`}`);
 }
 openHole(undefined);
-console.log(`${HOLES.length - missed.length} of ${HOLES.length} holes found`);
+console.log(`${names.size - missed.length} of ${names.size} holes found`);
 process.exit(missed.length === 0 ? 0 : 1);
