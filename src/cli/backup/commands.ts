@@ -141,7 +141,7 @@ const LIST: Command = {
 const TEMPORARY: Flag = {
   name: "work-dir",
   kind: "string",
-  usage: "directory with space for a copy of the database and of the WAL after it (default: the temporary directory)",
+  usage: "directory for a copy of the database and its WAL (default: the temporary directory)",
   completes: "file",
 };
 

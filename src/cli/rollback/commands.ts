@@ -47,7 +47,7 @@ const WRITE_FLAGS: readonly Flag[] = [
     name: "live-leases",
     kind: "string",
     defaultValue: "skip",
-    usage: "for keys that are not on their lease, which still exists: skip them, attach them to it, or detach them",
+    usage: "skip, attach or detach keys that are not on their lease, which still exists",
     completes: ["skip", "attach", "detach"],
   },
   {
@@ -79,6 +79,7 @@ const ROLLBACK: Command = {
     'rollback --prefix /acme/ --to-time "10m ago"',
     "rollback --prefix /acme/ --to-revision 81234 --dry-run",
     "rollback --prefix /acme/ --to-revision 81234 --only-missing",
+    "rollback --pattern '/registry/*/shop/' --to-revision 81234",
     'rollback --prefix /acme/ --to-time "2d ago" --from s3://bucket/prod',
     "rollback --undo /var/tmp/keelson-81240-3f2a9c1e.plan",
   ],
@@ -89,6 +90,12 @@ const ROLLBACK: Command = {
   completes: [],
   argumentCount: 0,
   flags: [...SELECTION_FLAGS, ...WRITE_FLAGS, {
+    name: "pattern",
+    kind: "strings",
+    isSelector: true,
+    usage:
+      "the keys that match, or with a final / those below; * matches within one segment",
+  }, {
     name: "only-missing",
     kind: "bool",
     usage: "only bring back keys that no longer exist",

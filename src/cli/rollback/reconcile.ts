@@ -81,7 +81,7 @@ async function perform(run: Run): Promise<number> {
   for (const doubt of doubts) console.error(`Warning: ${doubt} Writing needs --force.\n`);
   const { alreadyDone, conflicts } = plan.summary;
   if (flags.boolean("dry-run") || plan.changeCount + alreadyDone + conflicts === 0) {
-    say(plan.changeCount === 0 ? noChangeText(plan.summary) : "Dry run: nothing was changed.\n");
+    say(plan.changeCount === 0 ? noChangeText(plan.summary, task.noKeysText) : "Dry run: nothing was changed.\n");
     printJson();
     return ExitCode.SUCCESS;
   }

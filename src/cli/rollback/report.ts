@@ -46,9 +46,10 @@ export function summaryText(summary: Summary): string {
 
 export function noChangeText(
   { sourceCount, unchanged, reserved, alreadyDone, conflicts, heldSkipped }: Summary,
+  noKeysText: string = "no key has this prefix in the source.",
 ): string {
   return heldSkipped + sourceCount + unchanged + reserved + alreadyDone + conflicts === 0
-    ? "Nothing to change: no key has this prefix in the source.\n"
+    ? `Nothing to change: ${noKeysText}\n`
     : "Nothing to change.\n";
 }
 

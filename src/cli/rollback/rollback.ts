@@ -3,17 +3,19 @@
 import { isLastReadable } from "../../backup/mod.ts";
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import type { Session } from "../../connection/mod.ts";
-import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { readTarget } from "../moment.ts";
 import { prefixName, prefixWords, readSelection, readWriteOptions } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";
 import { historyOrigin, offlineOrigin, openCluster, originDoubt, originKind } from "./origin.ts";
+import { readPatterns } from "./pattern.ts";
 import { reconcile } from "./reconcile.ts";
-import { fileTask, sourceTask } from "./tasks.ts";
+import { fileTask, type SourceTask, sourceTask } from "./tasks.ts";
 
 /** These flags are refused with --continue and --undo, because the plan file already selects the keys and the state. */
 const SELECTING_FLAGS = [
   "prefix",
+  "pattern",
   "all",
   "to-revision",
   "to-time",
@@ -37,7 +39,8 @@ export async function rollBack(invocation: Invocation): Promise<number> {
 /** This function and `fromPlanFile` throw a CommandError for invalid flags before a connection is made. */
 function fromSource(invocation: Invocation): (session: Session) => Promise<number> {
   const { flags, console } = invocation;
-  const prefix = readSelection(flags);
+  const { name, ...selection } = readKeys(flags);
+  const { prefix } = selection;
   const target = readTarget(flags);
   const kind = originKind(flags);
   if (target.kind === "newest" && kind !== "snapshot" && !isLastReadable(target)) {
@@ -46,7 +49,7 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
   if (flags.boolean("overwrite")) throw badArguments("--overwrite needs --continue or --undo");
   const options = readWriteOptions(flags);
   const keepsExistingKeys = flags.boolean("only-missing");
-  const subject = `${keepsExistingKeys ? "the missing keys of " : ""}${prefixName(prefix)}`;
+  const subject = `${keepsExistingKeys ? "the missing keys of " : ""}${name}`;
   return async (session) => {
     const origin = kind === "history"
       ? await historyOrigin(session, prefix, target)
@@ -55,8 +58,8 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
       if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
       const task = sourceTask(session, {
         ...options,
+        ...selection,
         title: `Rollback of ${subject} to ${origin.description}`,
-        prefix,
         source: origin.source,
         keepsOtherKeys: false,
         keepsExistingKeys,
@@ -75,6 +78,28 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
       await origin.close?.();
     }
   };
+}
+
+/** The keys that a rollback selects, and their `name` in its title. */
+interface Keys extends Pick<SourceTask, "prefix" | "selects" | "isPrefixDerived" | "sourceDoubts" | "noKeysText"> {
+  readonly name: string;
+}
+
+function readKeys(flags: FlagValues): Keys {
+  if (!flags.isSet("pattern")) {
+    const prefix = readSelection(flags);
+    const hasStar = flags.string("prefix").includes("*");
+    const noKeysText = hasStar
+      ? 'no key has this prefix in the source. For "*" as a wildcard, use --pattern.'
+      : undefined;
+    return { prefix, name: prefixName(prefix), noKeysText };
+  }
+  const other = ["prefix", "all"].find((name) => flags.isSet(name));
+  if (other !== undefined) throw badArguments(`--pattern and --${other} are mutually exclusive`);
+  const texts = flags.strings("pattern");
+  const { prefix, selects, doubts } = readPatterns(texts);
+  const noKeysText = 'no key matches in the source. A pattern must match a whole key, unless it ends in "/".';
+  return { prefix, selects, name: texts.join(", "), isPrefixDerived: true, sourceDoubts: doubts, noKeysText };
 }
 
 function fromPlanFile(invocation: Invocation, action: "continue" | "undo"): (session: Session) => Promise<number> {

@@ -26,6 +26,7 @@ import { deletionsOf } from "./deletions.ts";
 import { ifReadable } from "./failure.ts";
 import { clusterDoubt, currentIdentity } from "./identity.ts";
 import { interruptedPlans } from "./interrupted.ts";
+import type { Patterns } from "./pattern.ts";
 import { PlanFile, type PlanHead, planIdentity } from "./plan_file.ts";
 
 /**
@@ -41,12 +42,14 @@ export interface Task extends PrefixOrigin {
    * method, since the user has already accepted the plan's prefix.
    */
   doubts?(plan: Plan): readonly string[] | Promise<readonly string[]>;
-  /** Doubts about the source itself. They apply even if the plan changes nothing, which would look like success. */
+  /** Doubts about the source or a pattern. They apply even if the plan changes nothing, which would look like success. */
   readonly sourceDoubts?: readonly string[];
   /** The command to suggest for restoring the namespace definitions too, if the source has any. */
   readonly reservedWords?: readonly string[];
   /** The command to suggest with --overwrite after a conflict. The default is `rollback --continue`. */
   readonly overwriteWords?: readonly string[];
+  /** What to say if the source has none of the selected keys. The default speaks of a prefix. */
+  readonly noKeysText?: string;
   /** Set for `rollback --continue`. */
   readonly isContinued?: boolean;
 }
@@ -128,6 +131,7 @@ export class PlanFiles {
 export interface SourceTask extends WriteOptions, Omit<Task, "plan"> {
   readonly title: string;
   readonly prefix: Uint8Array;
+  readonly selects?: Patterns["selects"];
   readonly source: Source;
   readonly keepsOtherKeys: boolean;
   readonly keepsExistingKeys?: boolean;
@@ -136,7 +140,7 @@ export interface SourceTask extends WriteOptions, Omit<Task, "plan"> {
 }
 
 export function sourceTask({ caller }: Session, task: SourceTask): Task {
-  const { title, prefix, source, keepsOtherKeys, keepsExistingKeys, leases } = task;
+  const { title, prefix, selects, source, keepsOtherKeys, keepsExistingKeys, leases } = task;
   return {
     ...task,
     async plan(files, listeners, onTitle) {
@@ -145,6 +149,7 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
       const isContinued = task.baseRevision !== undefined;
       const options = {
         prefix,
+        selects,
         baseRevision,
         keepsOtherKeys,
         keepsExistingKeys,

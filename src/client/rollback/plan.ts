@@ -13,6 +13,8 @@ import { MemorySpool, type Spool } from "./spool.ts";
 export interface PlanOptions {
   /** An empty prefix selects all keys. */
   readonly prefix: Uint8Array;
+  /** Narrows the prefix to the keys that pass. Default: all do. */
+  readonly selects?: ((key: Uint8Array) => boolean) | undefined;
   /** Default: SKIP_LEASED. */
   readonly leases?: LeasePolicy;
   /** Keys that the source lacks are kept. Default: they are deleted. */
@@ -146,6 +148,7 @@ export async function* baseState(
 
 /** Returns whether the key must be changed, and updates the counts in `summary` for keys that need no change. */
 function isToChange({ key, before, after }: Change, options: PlanOptions, summary: Summary): boolean {
+  if (options.selects?.(key) === false) return false;
   if (after === undefined && options.keepsOtherKeys) return false;
   const isEqual = isSame(before, after) || (before !== undefined && options.keepsExistingKeys === true);
   if (!isManaged(options.prefix, key)) {
