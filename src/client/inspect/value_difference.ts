@@ -2,6 +2,7 @@ import { diffLines } from "diff";
 import { equalBytes } from "../../base/bytes.ts";
 import { hexRows } from "../../base/text/hex_dump.ts";
 import { type Format, formatsOf, shownAs } from "./decode_value.ts";
+import { withoutManagedFields } from "./managed_fields.ts";
 
 /** The number of unchanged lines shown around a change. */
 const CONTEXT = 3;
@@ -15,16 +16,23 @@ export interface Line {
 
 /**
  * Compares two values line by line, in the best format that suits both. Returns no lines if they are equal, and
- * undefined if they differ so much that the comparison times out.
+ * undefined if they differ so much that the comparison times out. With `hidesManagedFields`, it also returns no lines if
+ * only that field of a Kubernetes object differs.
  */
-export function differenceOf(before: Uint8Array, after: Uint8Array): Line[] | undefined {
+export function differenceOf(
+  before: Uint8Array,
+  after: Uint8Array,
+  { hidesManagedFields = false } = {},
+): Line[] | undefined {
   if (equalBytes(before, after)) return [];
   const formats = formatsOf(before.length === 0 ? after : before);
   const others = formatsOf(after.length === 0 ? before : after);
   // A format may hide a difference, as indented JSON hides white space. The next one then shows it.
   for (const format of formats.filter((each) => others.includes(each))) {
-    const lines = linesOf(textOf(before, format), textOf(after, format));
-    if (lines?.some(isChange) !== false) return lines;
+    const texts = [textOf(before, format), textOf(after, format)];
+    if (texts[0] === texts[1]) continue;
+    const [old, current] = hidesManagedFields ? texts.map((text) => withoutManagedFields(text, format)) : texts;
+    return old === current ? [] : linesOf(old, current);
   }
   return [];
 }

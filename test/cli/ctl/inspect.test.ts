@@ -113,6 +113,18 @@ test("history decodes the objects of Kubernetes, and covers a Secret until it is
   }
 });
 
+test("history --diff hides the managedFields of a custom resource, until they are asked for", async () => {
+  for (const [manager, color] of [["helm", "red"], ["kubectl", "blue"], ["argo", "blue"]]) {
+    await etcd.put("widget", JSON.stringify({ metadata: { managedFields: [{ manager }], name: "w" }, color }));
+  }
+  const { out } = await ctl("history", "widget", "--diff");
+  expect(out).not.toContain("manager");
+  expect(out).toMatch(/only managedFields changed[^]*\+ {3}"color": "blue"[^]*"name": "w"/);
+  expect((await json("history", "widget", "--diff"))[0]).toMatchObject({ diff: null, omitted: "managed_fields" });
+  expect((await ctl("history", "widget", "--diff", "--show-managed-fields")).out).toContain('"manager": "argo"');
+  expect((await ctl("history", "widget", "--show-managed-fields")).error).toContain("needs --diff");
+});
+
 test("history -w json omits the value of a Secret, text or binary, until it is asked for", async () => {
   await etcd.put("/registry/secrets/json/binary", Uint8Array.of(0xff));
   await etcd.put("/registry/secrets/json/text", "hunter2");

@@ -209,6 +209,10 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
     kind: "bool",
     usage: "show the lines that each change added and removed",
   }, {
+    name: "show-managed-fields",
+    kind: "bool",
+    usage: "with --diff: show the managedFields of Kubernetes' objects too",
+  }, {
     name: "reveal",
     kind: "bool",
     usage: "show the Secrets of Kubernetes too",

@@ -1,16 +1,18 @@
 /** Finds and formats what one change of a key added and removed, for `history --diff`. */
 
-import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes, utf8 } from "../../../base/bytes.ts";
 import { differenceOf, type Line, withContext } from "../../../client/inspect/mod.ts";
 import { type Change, KV } from "../../../client/messages/mod.ts";
 import { EtcdError } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
+import type { FlagValues } from "../../../terminal/command_line/mod.ts";
 import { harmless } from "../../../terminal/output/mod.ts";
 import { styleOf } from "../../overview/mod.ts";
 import { COVERED_TEXT, isCovered } from "./value_text.ts";
 
 const OMISSIONS = {
   compacted: "(the value before this change has been compacted)",
+  managed_fields: "(only managedFields changed, which --show-managed-fields shows)",
   secret: COVERED_TEXT,
   too_different: "(the values differ too much to be compared line by line)",
 } as const;
@@ -19,12 +21,14 @@ const OMISSIONS = {
 export type Difference = readonly (Line | number)[] | keyof typeof OMISSIONS;
 
 /** Rejects with an EtcdError. */
-export async function readDifference(session: Session, change: Change, revealsSecrets: boolean): Promise<Difference> {
+export async function readDifference(session: Session, change: Change, flags: FlagValues): Promise<Difference> {
   const { key, value } = change.kv!;
   const before = await valueBefore(session, change);
   if (before === undefined) return "compacted";
-  if ([before, value].some((one) => isCovered({ key, value: one }, revealsSecrets))) return "secret";
-  const lines = differenceOf(before, value);
+  if ([before, value].some((one) => isCovered({ key, value: one }, flags.boolean("reveal")))) return "secret";
+  const hidesManagedFields = !flags.boolean("show-managed-fields");
+  const lines = differenceOf(before, value, { hidesManagedFields });
+  if (lines?.length === 0 && hidesManagedFields && !equalBytes(before, value)) return "managed_fields";
   return lines === undefined ? "too_different" : withContext(lines);
 }
 

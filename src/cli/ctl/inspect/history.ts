@@ -7,7 +7,7 @@ import { timeText } from "../../../base/text/time_text.ts";
 import { type Change, Inspect, type KeyValue } from "../../../client/messages/mod.ts";
 import { Entry } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
-import type { Invocation } from "../../../terminal/command_line/mod.ts";
+import { badArguments, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { harmlessJson } from "../../../terminal/output/mod.ts";
 import { differenceFields, differenceText, readDifference } from "./change_difference.ts";
 import { limitOf, openInspection, openListing, PAGE_MAX, showRows } from "./listing.ts";
@@ -18,6 +18,9 @@ export async function history(invocation: Invocation): Promise<void> {
   const { arguments: [text], flags, console } = invocation;
   const key = rawBytes(text);
   const limit = limitOf(invocation);
+  if (flags.boolean("show-managed-fields") && !flags.boolean("diff")) {
+    throw badArguments("--show-managed-fields needs --diff");
+  }
   const isPrefix = flags.boolean("prefix");
   const session = isPrefix
     ? await openListing(invocation)
@@ -51,7 +54,7 @@ async function showJson(session: Session, invocation: Invocation, changes: Async
     if (flags.boolean("diff")) {
       return {
         ...keyField(kv),
-        ...differenceFields(await session.checked(readDifference(session, change, revealsSecrets))),
+        ...differenceFields(await session.checked(readDifference(session, change, flags))),
       };
     }
     if (!change.is_delete) return entryFields(kv, revealsSecrets);
@@ -84,7 +87,7 @@ async function showDifferences(
 ): Promise<void> {
   const { flags, console } = invocation;
   for await (const change of changes) {
-    const difference = await session.checked(readDifference(session, change, flags.boolean("reveal")));
+    const difference = await session.checked(readDifference(session, change, flags));
     const head = headOf(change);
     const title = [head.revision, head.time ?? "-", head.type, keyText(change.kv!.key)].join("  ");
     console.out(`${title}\n${differenceText(difference, console.isOutputTerminal)}\n`);
