@@ -8,7 +8,7 @@
  * 1. No process and no file outlives the process that started it, however that one ends.
  * 2. A running member does not keep that process alive.
  *
- * Read in this order: types, test_server.
+ * Read in this order: types, credentials, test_server.
  */
 
 import { startTestServer } from "./test_server.ts";

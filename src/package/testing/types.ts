@@ -3,6 +3,8 @@ export interface ServerOptions {
   readonly members?: number;
   /** Further flags for every member, such as `["--quota-backend-bytes", "1000000"]`. */
   readonly flags?: readonly string[];
+  /** Gives the members a new cluster secret, so that they serve TLS and require authentication. Default: false. */
+  readonly secret?: boolean;
 }
 
 export interface TestServer extends AsyncDisposable {
@@ -13,6 +15,10 @@ export interface TestServer extends AsyncDisposable {
   readonly members: readonly TestMember[];
   /** The temporary directory that holds the data directories. */
   readonly directory: string;
+  /** With `secret`: the path of the secret, for `--secret-file`. */
+  readonly secretFile?: string;
+  /** With `secret`: the CA bundle and root's certificate in PEM, for the option `tls` of `keelson/grpc`. */
+  readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
   /** Ends all members and removes the directory. */
   stop(): Promise<void>;
 }

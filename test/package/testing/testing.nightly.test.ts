@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
+import { connect as connectGrpc } from "../../../src/client/grpc/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { startServer } from "../../../src/package/testing/mod.ts";
 
@@ -21,3 +22,13 @@ test("wrong options are rejected with the reason", async () => {
   await expect(startServer({ flags: "--a" as never })).rejects.toThrow("flags must be an array");
   await expect(startServer({ flags: ["--no-such-flag"] })).rejects.toThrow("not defined: -no-such-flag");
 });
+
+test("members with a secret serve root's certificate, and no client without one", async () => {
+  await using server = await startServer({ secret: true, members: 3 });
+  using root = connectGrpc(server.url, { tls: server.tls });
+  await root.put("a", "1");
+  using stranger = connectGrpc(server.url, { tls: { ca: server.tls!.ca } });
+  await expect(stranger.get("a")).rejects.toThrow("user name is empty");
+  expect(existsSync(server.secretFile!)).toBe(true);
+  await expect(startServer({ secret: "file" as never })).rejects.toThrow("secret must be true or false");
+}, 120_000);
