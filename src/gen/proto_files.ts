@@ -1534,6 +1534,9 @@ message OverviewResponse {
   repeated ClusterEvent autopilot_events = 12;
   // Whether every member serves requests, and none has a problem.
   bool is_healthy = 13;
+  // How long ago \`compact_revision\` was written, which is how far back the history reaches. 0 if the store was never
+  // compacted, or if the responding member has no record of that time.
+  int64 history_age_ms = 14;
 }
 
 // A change of the leader, the membership, a peer's connection or an alarm.

@@ -179,8 +179,16 @@ export class Overviews {
       clusterId,
       revision: BigInt(usage.revision),
       compactRevision: BigInt(Math.max(0, usage.compactRevision)),
+      historyAgeMs: BigInt(this.#historyAgeMs(usage.compactRevision)),
       keyCount: BigInt(usage.keyCount),
     };
+  }
+
+  /** Returns 0 if the age is not known, as after the clock was set back. */
+  #historyAgeMs(compactRevision: number): number {
+    const writtenMs = compactRevision > 0 ? this.#member.timeOf(compactRevision) : 0;
+    const ageMs = Math.round(this.#clock.wallMs() - writtenMs);
+    return writtenMs === 0 || ageMs < 0 ? 0 : Math.max(1, ageMs);
   }
 }
 

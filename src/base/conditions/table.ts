@@ -691,6 +691,11 @@ export const DOCTOR_ROWS = {
     `${NOT_COMPACTED}, and nothing that this user may read shows that a client compacts regularly`,
     COMPACTION_REMEDY,
   ],
+  HISTORY_CUT_SHORT: [
+    "warning",
+    "reaches back only {ageMs}, and the key {key} takes {percent} % of it, so a rollback needs a backup",
+    "`top` shows who writes it. Write that key less often or with a smaller value, or give the history more space",
+  ],
   RETENTION_PARTIAL: [
     "warning",
     "is compacted only by the leader's retention, and there is none on {members}",

@@ -1,6 +1,7 @@
 /** Checks a cluster for what docs/production.md sets up. */
 
 import { type Condition, condition, type ConditionCode, conditionOf, find } from "../../base/conditions/condition.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { nameOf } from "../../cluster/membership/mod.ts";
 import type { Finding } from "../../cluster/membership/mod.ts";
 import { backupText, type Survey } from "../overview/mod.ts";
@@ -13,6 +14,9 @@ const BUSY_PERCENT = 70;
 /** A main thread lacks a core if it waits for one this long. A shorter wait counts if the thread has no idle time. */
 const STARVED_PERCENT = 25;
 const STARVED_BUSY_PERCENT = 10;
+/** A key is hot if its old revisions take this share of a short history, and at least this many bytes. */
+const HOT_KEY_PERCENT = 50;
+const HOT_KEY_SIZE_MIN = 256 * 1024;
 const RETENTION = "keelson_retention_auto_compaction";
 const FRONT_SECONDS = "keelson_front_cpu_seconds_total";
 const WAIT_SECONDS = "keelson_main_thread_wait_seconds_total";
@@ -67,6 +71,21 @@ export function compactionCondition(
   const isExplained = members.some(({ conditions }) => find(conditions, "COMPACTION_DENIED"));
   if (isExplained || pages.every((page) => page === "") || keelsonsOf(survey).length === 0) return undefined;
   return clientCompactionCondition(history);
+}
+
+/** `compaction` is the result of `compactionCondition`. Where only clients compact, they have chosen the history's length. */
+export function hotKeyCondition(
+  { historyAgeMs }: Survey,
+  compaction: Condition | undefined,
+  { shortHistory }: RetainedHistory,
+): Condition | undefined {
+  const largest = shortHistory?.uses[0];
+  if (compaction?.code !== "COMPACTED_BY_MEMBERS" || historyAgeMs === undefined) return undefined;
+  if (largest === undefined || largest.history_size < HOT_KEY_SIZE_MIN) return undefined;
+  const percent = Number(100n * largest.history_size / shortHistory!.total!.history_size);
+  if (percent < HOT_KEY_PERCENT) return undefined;
+  const ageMs = Math.ceil(historyAgeMs / 1000) * 1000;
+  return condition("HISTORY_CUT_SHORT", { ageMs, key: keyText(largest.name), percent });
 }
 
 /** A short history alone does not pass, since one manual compaction leaves it too. */

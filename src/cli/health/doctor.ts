@@ -12,7 +12,13 @@ import { type ClientSettings, openSession, type Page, problemsOf, readPage } fro
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { harmlessJson } from "../../terminal/output/mod.ts";
 import { type EndpointStatus, findingsLines, isJson, styleOf, type Survey, survey } from "../overview/mod.ts";
-import { backupCondition, compactionCondition, mainThreadCondition, type Sample } from "./checklist.ts";
+import {
+  backupCondition,
+  compactionCondition,
+  hotKeyCondition,
+  mainThreadCondition,
+  type Sample,
+} from "./checklist.ts";
 import { complete } from "./overview.ts";
 import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
 import { measure, withPage } from "./measure.ts";
@@ -80,11 +86,12 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   const verdict = condition(state === "healthy" ? "CLUSTER_HEALTHY" : "CLUSTER_IMPAIRED", { summary, state });
   const findings = findingsOf(whole);
   const [mainThreads, history] = await Promise.all([loads, readRetainedHistory(whole, settings)]);
+  const compaction = compactionCondition(whole, pages, history);
   return [
     ...about("cluster", [isServing && !hasConflict && verdict]),
     ...findings,
     ...about("backup", [backupCondition(whole, findings)]),
-    ...about("history", [compactionCondition(whole, pages, history)]),
+    ...about("history", [compaction, hotKeyCondition(whole, compaction, history)]),
     ...whole.members.flatMap(({ name, conditions }, i) =>
       about(name, [
         ...conditions.filter(({ code }) => code === "SETTING_NOTED").map((one) => ({

@@ -37,6 +37,7 @@ export async function complete(seen: Survey, settings: ClientSettings): Promise<
     tenantConditions: tenants && shareConditions(tenants),
     isProposalStuck,
     compactRevision: overview && Number(overview.compact_revision),
+    historyAgeMs: Number(overview?.history_age_ms) || undefined,
   };
 }
 

@@ -1,13 +1,16 @@
 /** Reads what the stored history shows about compactions. Unlike a member's metrics, that outlasts a restart. */
 
 import { COMPACTOR_KEY } from "../../base/reserved_keys.ts";
-import { Inspect, KV } from "../../client/messages/mod.ts";
+import { Inspect, KV, type SpaceResponse } from "../../client/messages/mod.ts";
 import type { ClientSettings } from "../../connection/mod.ts";
+import { flatDelimiter } from "../flat_delimiter.ts";
 import type { Survey } from "../overview/mod.ts";
 import { askAny, keelsonsOf } from "./overview.ts";
 
 /** If the oldest revision is older than this, nothing compacts as often as kube-apiserver does. */
 const HISTORY_AGE_MS_MAX = 3_600_000;
+/** A history that is shorter than this ends before an operator has noticed a mistake. */
+const SHORT_HISTORY_MS = 60_000;
 
 /** A revision is undefined if it could not be read, for example for lack of a permission. */
 export interface RetainedHistory {
@@ -17,11 +20,14 @@ export interface RetainedHistory {
   readonly agedRevision?: number;
   /** The revision at which Kubernetes' compactor last wrote its key; 0 if there is no such key. */
   readonly compactorRevision?: number;
+  /** The key that takes the most space, and the total. It is read only if the history is short, since that takes a scan. */
+  readonly shortHistory?: Pick<SpaceResponse, "uses" | "total">;
 }
 
 export async function readRetainedHistory(survey: Survey, settings: ClientSettings): Promise<RetainedHistory> {
   const members = keelsonsOf(survey);
-  const [agedRevision, compactorRevision] = await Promise.all([
+  const isShort = (survey.historyAgeMs ?? Infinity) < SHORT_HISTORY_MS;
+  const [agedRevision, compactorRevision, shortHistory] = await Promise.all([
     askAny(members, settings, async (caller, signal) => {
       const request = { time_ms: BigInt(Date.now() - HISTORY_AGE_MS_MAX) };
       return Number((await caller.call(Inspect.revisionAt, request, { signal })).revision);
@@ -30,6 +36,10 @@ export async function readRetainedHistory(survey: Survey, settings: ClientSettin
       const { kvs } = await caller.call(KV.range, { key: COMPACTOR_KEY, serializable: true }, { signal });
       return Number(kvs[0]?.mod_revision ?? 0n);
     }),
+    askAny(isShort ? members : [], settings, async (caller, signal) => {
+      const request = { delimiter: flatDelimiter(), limit: 1n };
+      return (await Array.fromAsync(caller.stream(Inspect.space, request, { signal }))).at(-1);
+    }),
   ]);
-  return { compactRevision: survey.compactRevision, agedRevision, compactorRevision };
+  return { compactRevision: survey.compactRevision, agedRevision, compactorRevision, shortHistory };
 }

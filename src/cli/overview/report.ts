@@ -42,6 +42,9 @@ export function reportJson(survey: Survey): string {
       })),
       otherEndpoints: survey.strays?.map(({ endpoint, conditions }) => ({ endpoint, conditions })),
       backup: backupJson(survey),
+      history: survey.compactRevision === undefined
+        ? undefined
+        : { compactRevision: survey.compactRevision, ageMs: survey.historyAgeMs },
       findings: findingsOf(survey),
       autopilot: survey.autopilotEvents?.map(({ time_ms: timeMs, text, severity }) => ({
         time: new Date(Number(timeMs)).toISOString(),

@@ -49,12 +49,21 @@ export function screenOf(survey: Survey, style: Style): string {
       "",
       ...lines,
       "",
+      ...historyLines(survey),
       `Backup: ${backupText(survey)}`,
     ],
     ...findings.length === 0 ? [] : [""],
     ...findingsLines(findings, style),
     ...autopilotLines(survey, style),
   ].map((line) => `${line}\n`).join("");
+}
+
+/** Returns no line if the history's reach is not known, as with etcd or without a login. */
+function historyLines({ compactRevision, historyAgeMs }: Survey): string[] {
+  if (compactRevision === undefined) return [];
+  if (compactRevision === 0) return ["History: complete, never compacted"];
+  const age = historyAgeMs === undefined ? "" : ` ${formatDuration(Math.ceil(historyAgeMs / 1000) * 1000)},`;
+  return [`History: reaches back${age} to revision ${compactRevision}`];
 }
 
 /** Formats the most recent autopilot events, the oldest first. */

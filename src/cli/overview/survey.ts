@@ -61,6 +61,8 @@ export interface Survey extends ClusterHealth {
   readonly backup?: Backup | "none";
   /** The oldest revision that can be read; 0 if the store was never compacted, and undefined if that is not known. */
   readonly compactRevision?: number;
+  /** How long ago `compactRevision` was written, or undefined if that is not known. */
+  readonly historyAgeMs?: number;
   /** Autopilot events, the newest first. Undefined if no member has an autopilot, or none has responded. */
   readonly autopilotEvents?: readonly ClusterEvent[];
 }

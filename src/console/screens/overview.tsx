@@ -94,6 +94,9 @@ function State({ state }: { readonly state: OverviewResponse }) {
           <a href={href("keys")}>{count(state.key_count)}</a>
         </Fact>
         <Fact name="Revision">{count(state.revision)}</Fact>
+        {state.history_age_ms > 0n && (
+          <Fact name="History reaches back">{duration(Math.ceil(Number(state.history_age_ms) / 1000))}</Fact>
+        )}
         <div>
           <dt>Requests per second</dt>
           <dd>{count(Math.round(calls))}</dd>

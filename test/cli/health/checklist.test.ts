@@ -1,6 +1,12 @@
 import { expect, test } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
 import { conditionOf } from "../../../src/base/conditions/condition.ts";
-import { backupCondition, compactionCondition, mainThreadCondition } from "../../../src/cli/health/checklist.ts";
+import {
+  backupCondition,
+  compactionCondition,
+  hotKeyCondition,
+  mainThreadCondition,
+} from "../../../src/cli/health/checklist.ts";
 import { backupOf } from "../../../src/cli/health/measure.ts";
 import { screenOf, styleOf, type Survey } from "../../../src/cli/overview/mod.ts";
 import { findingsOf } from "../../../src/cluster/membership/mod.ts";
@@ -158,4 +164,27 @@ test.each([
   });
   const found = mainThreadCondition(sample(99), sample(100))!;
   expect([found.code, (found.facts as { thread?: string }).thread]).toEqual([code, thread]);
+});
+
+test("status says how far back the history reaches, if it knows", () => {
+  expect(screen(THREE, { compactRevision: 7, historyAgeMs: 311_200 })).toContain(
+    "History: reaches back 5m12s, to revision 7\n",
+  );
+  expect(screen(THREE, { compactRevision: 7 })).toContain("History: reaches back to revision 7\n");
+  expect(screen(THREE, { compactRevision: 0 })).toContain("History: complete");
+  expect(screen(THREE)).not.toContain("History");
+});
+
+test.each(
+  [
+    ["COMPACTED_BY_MEMBERS", 9e6, 1e7, "reaches back only 8s, and the key hot takes 90 % of it"],
+    ["COMPACTED_BY_MEMBERS", 4e6, 1e7, undefined],
+    ["COMPACTED_BY_MEMBERS", 100, 100, undefined],
+    ["COMPACTED_BY_KUBERNETES", 9e6, 1e7, undefined],
+  ] as const,
+)("with %s, doctor judges a key with %d of a short history's %d bytes", (code, size, total, text) => {
+  const uses = [{ name: utf8("hot"), history_size: BigInt(size) }];
+  const shortHistory = { uses, total: { history_size: BigInt(total) } } as never;
+  const found = hotKeyCondition(surveyOf(THREE, { historyAgeMs: 7500 }), conditionOf(code), { shortHistory });
+  expect(found?.text.split(", so")[0]).toBe(text as string);
 });

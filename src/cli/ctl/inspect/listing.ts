@@ -7,6 +7,7 @@ import { EtcdError } from "../../../client/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
 import { badFeature, type Console, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { alignLeft, alignRight, columnWidth, harmlessJson, tableText } from "../../../terminal/output/mod.ts";
+import { flatDelimiter } from "../../flat_delimiter.ts";
 import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 
 /** The largest page that a member returns. */
@@ -68,9 +69,9 @@ export function showTitled(session: Session, console: Console, json: object, hea
   show(session, console, json, header, hasTitles ? [header.map((title) => title.toUpperCase()), ...rows] : rows);
 }
 
-/** With `--recursive`, returns a random delimiter. No key contains it, so the member groups no keys into folders. */
+/** With `--recursive`, returns a delimiter that forms no folders. */
 export function delimiterOf({ flags }: Invocation): Uint8Array | undefined {
-  return flags.boolean("recursive") ? crypto.getRandomValues(new Uint8Array(16)) : undefined;
+  return flags.boolean("recursive") ? flatDelimiter() : undefined;
 }
 
 /** Returns `--limit`, for which 0 means none. */

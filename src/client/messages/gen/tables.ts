@@ -614,6 +614,7 @@ export const OverviewResponse = /* @__PURE__ */ schema("OverviewResponse", () =>
   events: repeated(message(11, () => ClusterEvent)),
   autopilot_events: repeated(message(12, () => ClusterEvent)),
   is_healthy: bool(13),
+  history_age_ms: int64(14),
 }));
 export type OverviewResponse = Of<typeof OverviewResponse>;
 
