@@ -41,7 +41,7 @@ export {
 export { advertisedProblem, duplicateProblem, nameProblem, readInitialMembers } from "./initial_members.ts";
 export type { JoinSettings } from "./join_settings.ts";
 export { type Configured, LiveConfig } from "./live_config.ts";
-export { type MembersIn, placeMember, UnplacedError } from "./placement.ts";
+export { type MembersIn, placeElsewhere, placeMember, UnplacedError } from "./placement.ts";
 export type { PortSecurity } from "./port_security.ts";
 export { keyFileProblem, openProvider } from "./provider.ts";
 export { chooseValueCacheSize } from "./value_cache.ts";

@@ -35,6 +35,23 @@ function thisMachine(): Machine {
   };
 }
 
+/** An address for documentation (RFC 5737), which stands for one that only the member's network knows. */
+const EXAMPLE_ADDRESS = "192.0.2.1";
+
+/**
+ * Places the member as if this were a new machine with the address of `--cluster-address`, or else the first of
+ * `--cluster-peers`. It reads no file and asks no DNS server, so the settings can be checked anywhere.
+ */
+export function placeElsewhere(settings: Settings): Promise<void> {
+  const machineOf = (): Machine => {
+    const { address, peers } = readAutopilot(settings)!;
+    const { host } = address ?? peers[0];
+    const own = isIpAddress(host) ? host : isLoopbackHost(host) ? "127.0.0.1" : EXAMPLE_ADDRESS;
+    return { hostName: host, addresses: [own], resolve: (name) => Promise.resolve(name === host ? [own] : []) };
+  };
+  return placeMember(settings, () => Promise.resolve([]), machineOf);
+}
+
 /** Returns the member list that a data directory has recorded, which is empty if no member has run there. */
 export type MembersIn = (dataDir: string) => Promise<readonly Pick<ListedMember, "name" | "peerUrls">[]>;
 

@@ -23,9 +23,11 @@ import {
   loadFileReader,
   makeConfig,
   parseArguments,
+  placeElsewhere,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   Settings,
+  UnplacedError,
   withoutSecrets,
 } from "../config/mod.ts";
 import { flagAdvice, NOT_UTF8 } from "../terminal/command_line/mod.ts";
@@ -37,6 +39,9 @@ import { defaultToDataVolume, markImageDefaults, orImageDefaults, withoutOverrid
 import { securityProblem } from "./security.ts";
 import { serve } from "./serve.ts";
 import { versionText } from "./version.ts";
+
+/** With this flag, `keelson config` checks the settings of a member on another machine. */
+const ELSEWHERE = "--elsewhere";
 
 /**
  * Runs the command and returns the exit code of the process.
@@ -50,7 +55,10 @@ export async function run(
 ): Promise<number> {
   const forgetFaults = endOnFault((fault) => print(2, `${faultText(fault)}\n`));
   const isConfigCommand = argv[1] === "config";
-  const given = isConfigCommand ? orImageDefaults(argv.slice(2), environment) : argv.slice(1);
+  const isElsewhere = isConfigCommand && argv.includes(ELSEWHERE);
+  const given = isConfigCommand
+    ? orImageDefaults(argv.slice(2).filter((word) => word !== ELSEWHERE), environment)
+    : argv.slice(1);
   const args = withoutOverriddenDefaults(given, environment);
   const settings = new Settings();
   const parsed = parseArguments(args[0] === "help" ? ["--help"] : args, settings);
@@ -80,6 +88,16 @@ export async function run(
       return 0;
     }
     read = await readSettings(settings, environment);
+    if (isElsewhere) {
+      // What is derived below holds for only one of the machines, so it is not printed.
+      const text = configText(read);
+      await placeElsewhere(read);
+      const [config, log] = [makeConfig(read), openEarlyLog("warn", read)];
+      warnOfConfig({ settings: read, config }, environment, log);
+      warnOfSecurity(await securityProblem(config, { readsFiles: false }), log);
+      print(1, text);
+      return 0;
+    }
     if (!isConfigCommand) {
       if (read.boolean("memory-mlock") && canReadAgain(configFileOf(settings, environment))) prepareMemoryLock?.();
       defaultToDataVolume(read, environment);
@@ -90,21 +108,19 @@ export async function run(
     if (start.config.backup !== undefined) await checkBackupFiles(start.config.backup, start.config.backupKeyFile);
     if (isConfigCommand) {
       const log = openEarlyLog("warn", start.settings);
-      for (const [level, message, fields] of read.verdicts.messages()) log[level](message, fields);
-      // When the member runs, its archiver logs this.
-      const short = retentionCondition(start.config.backupRetentionMs);
-      if (short !== undefined) log.warn(`the member ${short.text}`, { remedy: short.remedy });
+      warnOfConfig(start, environment, log);
       const unusable = start.config.provider && keyFileProblem(start.config.provider);
       if (unusable !== undefined) log.warn(unusable, { path: start.config.provider!.keys });
-      const refused = await securityProblem(start.config);
-      if (refused !== undefined) log.warn(`the member refuses to start: ${refused}`);
-      warnOfRefusals(start, environment, log);
+      warnOfSecurity(await securityProblem(start.config), log);
       print(1, configText(start.settings));
       return 0;
     }
     log = await openConfiguredLog(start);
   } catch (error) {
     reportRefusal(error as Error, read);
+    if (isConfigCommand && error instanceof UnplacedError) {
+      openEarlyLog("warn", read).warn(`to check the settings of another machine, add ${ELSEWHERE}`);
+    }
     return 1;
   }
 
@@ -209,8 +225,15 @@ function reportRefusal(error: Error, settings: Settings): void {
   }
 }
 
-/** Logs the refusals that depend on the cluster's state or on the users file, neither of which `config` reads. */
-function warnOfRefusals({ config }: Configured, environment: Environment, log: ProcessLogger): void {
+/**
+ * Logs the warnings of `config` that need no file. They include the refusals that depend on the cluster's state or on
+ * the users file, neither of which it reads.
+ */
+function warnOfConfig({ settings, config }: Configured, environment: Environment, log: ProcessLogger): void {
+  for (const [level, message, fields] of settings.verdicts.messages()) log[level](message, fields);
+  // When the member runs, its archiver logs this.
+  const short = retentionCondition(config.backupRetentionMs);
+  if (short !== undefined) log.warn(`the member ${short.text}`, { remedy: short.remedy });
   const open = openAddressProblem(config, environment);
   if (open !== undefined) {
     log.warn("the member refuses to start unless `auth status` shows that authentication is enabled", { reason: open });
@@ -219,6 +242,10 @@ function warnOfRefusals({ config }: Configured, environment: Environment, log: P
   if (missing !== undefined) {
     log.warn("the member refuses to found a cluster unless a users file gives root a password", { reason: missing });
   }
+}
+
+function warnOfSecurity(problem: string | undefined, log: ProcessLogger): void {
+  if (problem !== undefined) log.warn(`the member refuses to start: ${problem}`);
 }
 
 /** Logs warnings about settings that are valid, but deprecated, adjusted or risky. */

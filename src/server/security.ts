@@ -53,12 +53,13 @@ export async function openSecurity(
 }
 
 /** Returns why a start would refuse the TLS settings or their files, if it would. It generates no certificate. */
-export async function securityProblem(config: Config): Promise<string | undefined> {
+export async function securityProblem(config: Config, { readsFiles = true } = {}): Promise<string | undefined> {
   const planned = (options: PortSecurity, port: "client" | "peer"): PortSecurity =>
     generatesCertificate(options) ? asSelfSigned(options, port, silentLogger) : options;
   try {
     const [client, peer] = [planned(config.clientSecurity, "client"), planned(config.peerSecurity, "peer")];
-    for (const port of Object.values(await openPorts(config, client, peer, silentLogger))) port?.close();
+    if (!readsFiles) requireCertificates(config, client, peer);
+    else for (const port of Object.values(await openPorts(config, client, peer, silentLogger))) port?.close();
     return undefined;
   } catch (error) {
     return (error as Error).message;
@@ -75,25 +76,29 @@ async function openPorts(
 ): Promise<ServerSecurity> {
   const clientUrls = clientUrlsOf(config);
   const { listenMetricsUrls } = config;
-  for (const url of config.listenPeerUrls) {
-    if (!isSecureScheme(url.scheme) || hasCertificate(peer)) continue;
-    throw new Error(`cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`);
-  }
-  for (const url of clientUrls) {
-    if (!isSecureScheme(url.scheme) || hasCertificate(client)) continue;
-    throw new Error(
-      `TLS key/cert (--cert-file, --key-file) must be provided for client url ${url.text} with HTTPS scheme`,
-    );
-  }
-  if (listenMetricsUrls.some(({ scheme }) => isSecureScheme(scheme)) && !hasCertificate(client)) {
-    throw new Error("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
-  }
+  requireCertificates(config, client, peer);
   return {
     client: [...clientUrls, ...listenMetricsUrls].some(({ scheme }) => isSecureScheme(scheme))
       ? await Security.open(client, log, "client", onRefused)
       : undefined,
     peer: await Security.open(peer, log, "peer", onRefused),
   };
+}
+
+function requireCertificates(config: Config, client: PortSecurity, peer: PortSecurity): void {
+  for (const url of config.listenPeerUrls) {
+    if (!isSecureScheme(url.scheme) || hasCertificate(peer)) continue;
+    throw new Error(`cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`);
+  }
+  for (const url of clientUrlsOf(config)) {
+    if (!isSecureScheme(url.scheme) || hasCertificate(client)) continue;
+    throw new Error(
+      `TLS key/cert (--cert-file, --key-file) must be provided for client url ${url.text} with HTTPS scheme`,
+    );
+  }
+  if (config.listenMetricsUrls.some(({ scheme }) => isSecureScheme(scheme)) && !hasCertificate(client)) {
+    throw new Error("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
+  }
 }
 
 function clientUrlsOf({ listenClientUrls, listenClientHttpUrls }: Config): MemberUrl[] {
