@@ -9,6 +9,7 @@ import { CLIENT_FLAGS } from "../connection/mod.ts";
 import { badArguments, type Command, flagsText, type Invocation } from "../terminal/command_line/mod.ts";
 import { completionCommands } from "./completion/mod.ts";
 import { CONSOLE } from "./console/mod.ts";
+import { CONTEXT } from "./context/mod.ts";
 import {
   ACCESS_COMMANDS,
   BENCH,
@@ -133,7 +134,13 @@ const CONFIG: Command = {
   name: "config",
   group: "Utility",
   summary: "Prints a member's effective configuration",
-  examples: ["config --name m1 > m1.yaml"],
+  examples: ["config --name m1 > m1.yaml", "config --elsewhere --config-file keelson.yaml"],
+  description: "Checks the flags, variables or file of a member, and prints its settings.",
+  flags: [{
+    name: "elsewhere",
+    kind: "bool",
+    usage: "for a member on another machine: ignore this one's addresses, and the files that the settings name",
+  }],
   // This runs only if `config` is abbreviated or follows a client flag, or if the program is invoked as etcd.
   run: () => Promise.reject(badArguments('write "keelson config" in full, followed by the flags of a member')),
 };
@@ -188,7 +195,7 @@ const KEELSON: Command = {
     { ...withFileFlags(HASH_KV), group: "Cluster" },
     { ...withFileFlags(MIGRATE), group: "Cluster" },
     ...PROXY_COMMANDS,
-    ...own(...PLAYGROUND_COMMANDS, BENCH, CONFIG, PROTO),
+    ...own(...PLAYGROUND_COMMANDS, BENCH, CONFIG, CONTEXT, PROTO),
     ...completionCommands("keelson", () => KEELSON),
     OPTIONS,
     {

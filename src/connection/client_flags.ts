@@ -17,6 +17,13 @@ export const CLIENT_FLAGS: readonly Flag[] = [
     defaultValue: ["127.0.0.1:2379"],
     usage: "gRPC endpoints: host:port, or http, https, unix or unixs URLs",
   },
+  {
+    name: "context",
+    kind: "string",
+    usage: "name of the cluster, from 'keelson context' (default: the current one)",
+    isOwn: true,
+    isSelector: true,
+  },
   { name: "debug", kind: "bool", usage: "print the settings in effect" },
   WRITE_OUT,
   { name: "hex", kind: "bool", usage: "print byte strings in hexadecimal" },

@@ -1,3 +1,4 @@
+import { CONTEXT_VARIABLE } from "../base/context_names.ts";
 import { isNearMiss } from "../base/text/typo.ts";
 import {
   badArguments,
@@ -23,6 +24,7 @@ const OF_WATCH: ReadonlySet<string> = new Set(["ETCDCTL_WATCH_KEY", "ETCDCTL_WAT
  */
 export function variableName(flag: Flag): string {
   if (flag.name === "secret-file") return SECRET_VARIABLE;
+  if (flag.name === "context") return CONTEXT_VARIABLE;
   return PREFIX + flag.name.toUpperCase().replaceAll("-", "_");
 }
 

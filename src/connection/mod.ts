@@ -6,11 +6,23 @@
  *
  * Invariants
  * 1. The first line of an error is etcdctl's; which layer failed, and the next step, stand below it.
+ * 2. The credentials of a context reach only the cluster of that context.
  *
- * Read in this order: client_flags, environment, endpoint, tls_settings, settings, open_caller, session, member_list,
- * member_page, peer_metrics; for failures explain, error_text, remedies/, connection_problem, tls_advice, diagnosis.
+ * Read in this order: client_flags, environment, context_file, context, endpoint, tls_settings, settings, open_caller,
+ * session, member_list, member_page, peer_metrics; for failures explain, error_text, remedies/, connection_problem,
+ * tls_advice, diagnosis.
  */
 
+export { chosenContext, overridingVariable } from "./context.ts";
+export {
+  type Context,
+  CONTEXT_FILES,
+  CONTEXT_SETTINGS,
+  contextNamed,
+  type Contexts,
+  contextsText,
+  readContexts,
+} from "./context_file.ts";
 export { speaksTls } from "./endpoint.ts";
 export { variableName } from "./environment.ts";
 export { diagnose, readConditions } from "./diagnosis.ts";
@@ -21,5 +33,5 @@ export { type Page, readMetric, readPage } from "./member_page.ts";
 export { type PeerView, peerViewOf } from "./peer_metrics.ts";
 export { secretTls, tlsOf } from "./tls_settings.ts";
 export { openSession, Session } from "./session.ts";
-export { type ClientSettings, readLogin, readSecretFile, readSettings, warningsOf } from "./settings.ts";
+export { type ClientSettings, clusterName, readLogin, readSecretFile, readSettings, warningsOf } from "./settings.ts";
 export { CLIENT_FLAGS, WRITE_OUT } from "./client_flags.ts";

@@ -120,9 +120,9 @@ export class Session {
 /** Throws a CommandError if the settings or the output format are invalid, or if the login fails. */
 export async function openSession(
   invocation: Invocation,
-  { logsIn = true, isDiagnosing = false } = {},
+  { logsIn = true, isDiagnosing = false, isLocal = false } = {},
 ): Promise<Session> {
-  const settings = { ...await readSettings(invocation.flags, invocation.console), isDiagnosing };
+  const settings = { ...await readSettings(invocation.flags, invocation.console, { isLocal }), isDiagnosing };
   const session = new Session(invocation, settings, await displayOf(invocation.flags, invocation.console));
   if (logsIn && settings.login?.kind === "password") await session.logIn();
   return session;

@@ -1,13 +1,24 @@
 import { formatDuration } from "../base/text/duration.ts";
 import type { Logger } from "../io/log.ts";
-import { badArguments, type Console, failed, type FlagValues, readList } from "../terminal/command_line/mod.ts";
+import {
+  badArguments,
+  type Console,
+  failed,
+  type FlagValue,
+  type FlagValues,
+  readList,
+} from "../terminal/command_line/mod.ts";
 import { misspelledSecretVariables, readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
+import { chosenContext, settingOf } from "./context.ts";
+import type { Context } from "./context_file.ts";
 import { speaksTls } from "./endpoint.ts";
 import { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
 
-/** How to reach a member, as the flags and the environment say. */
+/** How to reach a member, as the flags, the environment and the context say. */
 export interface ClientSettings {
+  /** The name of the context that has supplied the endpoints. */
+  readonly contextName?: string;
   readonly endpoints: readonly string[];
   /**
    * For how long a login, or a request without a deadline, retries unreachable endpoints. With 0, it makes one attempt.
@@ -41,30 +52,42 @@ export type Login =
 /** The minimum interval of keepalive pings, as in grpc-go. Servers treat more frequent pings as a flood. */
 const KEEPALIVE_MS_MIN = 10_000;
 
-/** Reads the connection settings from flags and environment. Throws a CommandError with etcdctl's exit code. */
-export async function readSettings(flags: FlagValues, console: Console): Promise<ClientSettings> {
-  const secretFile = await readSecretFile(flags, console);
+/**
+ * Reads the connection settings from the flags, the environment and the context, in that order of precedence. See
+ * `chosenContext` for `isLocal`. Throws a CommandError with etcdctl's exit code.
+ */
+export async function readSettings(
+  flags: FlagValues,
+  console: Console,
+  { isLocal = false } = {},
+): Promise<ClientSettings> {
+  const context = chosenContext(flags, console, { isLocal });
+  // Commands that are suggested with these flags then name the context, and stay right when another becomes current.
+  if (context !== undefined) flags.set(flags.find("context")!, context.name);
+  const secretFile = await readSecretFile(flags, console, context);
   const isRoot = flags.isSet("secret-file");
   if (isRoot && flags.isSet("cert")) {
     throw badArguments("--secret-file and --cert cannot be used together: each says who the client is");
   }
   // From here on, a flag also counts as set if its variable is. etcdctl does not tell them apart either.
   await readEnvironment(flags, console);
-  if (flags.boolean("debug")) printSettings(flags, secretFile, console);
+  if (flags.boolean("debug")) printSettings(flags, { ...context, "secret-file": secretFile }, console);
   const discovered = await discoverEndpoints(flags, console);
-  const endpoints = discovered.length > 0 ? discovered : readList(flags.strings("endpoints"));
+  const endpoints = discovered.length > 0 ? discovered : context?.endpoints ?? readList(flags.strings("endpoints"));
   // If the secret is given by the flag --secret-file, it overrides a client certificate from the environment. If it is
-  // given by its variable, any client certificate takes precedence.
+  // given by its variable or the context, any client certificate takes precedence.
   const given = await readTls(
     flags,
-    { ignoresCertificate: isRoot, hasOtherCas: secretFile !== "" },
+    { ignoresCertificate: isRoot, hasOtherCas: secretFile !== "", context },
     endpoints,
     console,
   );
   const tls = secretFile === "" ? given : await secretTls(secretFile, given, warningsOf(console));
   const hasTls = tls !== undefined || endpoints.some((endpoint) => speaksTls(endpoint));
   if (hasTls && tls?.ca === undefined && !flags.boolean("insecure-skip-tls-verify")) await trustThisMachine();
+  const user = settingOf(flags, context, "user");
   return {
+    contextName: context?.name,
     endpoints,
     dialTimeoutMs: flags.duration(flags.isSet("dial-timeout") ? "dial-timeout" : "command-timeout"),
     commandTimeoutMs: flags.duration("command-timeout"),
@@ -75,18 +98,29 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
     responseSizeMax: Number(flags.integer("max-recv-bytes")),
     tls,
     skipsVerification: flags.boolean("insecure-skip-tls-verify"),
-    login: await readLogin(flags.string("user"), flags.string("password"), flags.string("auth-jwt-token"), () => {
+    login: await readLogin(user, flags.string("password"), flags.string("auth-jwt-token"), () => {
       return console.askSecret("Password: ");
     }),
   };
 }
 
+/** Names the cluster for a question before a change. */
+export function clusterName({ contextName, endpoints }: ClientSettings): string {
+  return contextName === undefined ? endpoints.join(",") : `${contextName} (${endpoints.join(",")})`;
+}
+
 /**
- * Returns the path in --secret-file or its variable, or "". Warns of a misspelled variable, and if other users can read
- * the file.
+ * Returns the path in --secret-file, its variable or the context, or "". Warns of a misspelled variable, and if other
+ * users can read the file.
  */
-export async function readSecretFile(flags: FlagValues, console: Console): Promise<string> {
-  const file = flags.isSet("secret-file") ? flags.string("secret-file") : console.environment[SECRET_VARIABLE] ?? "";
+export async function readSecretFile(
+  flags: FlagValues,
+  console: Console,
+  context: Context | undefined,
+): Promise<string> {
+  const file = flags.isSet("secret-file")
+    ? flags.string("secret-file")
+    : console.environment[SECRET_VARIABLE] || (context?.["secret-file"] ?? "");
   for (const name of file === "" ? misspelledSecretVariables(console.environment) : []) {
     console.error(`Warning: ${name} has no effect, but looks like ${SECRET_VARIABLE}: rename or remove it\n`);
   }
@@ -122,10 +156,16 @@ async function trustThisMachine(): Promise<void> {
   setDefaultCACertificates(systemCas());
 }
 
-function printSettings(flags: FlagValues, secretFile: string, console: Console): void {
+/** `others` has the values that come from elsewhere than flags and ETCDCTL_ variables. */
+function printSettings(
+  flags: FlagValues,
+  others: Readonly<Record<string, FlagValue | undefined>>,
+  console: Console,
+): void {
   const secrets = new Set(["password", "auth-jwt-token", "user"]);
   for (const flag of CLIENT_FLAGS) {
-    const value = flag.name === "secret-file" ? secretFile : flags.value(flag.name);
+    const value = (flags.isSet(flag.name) ? undefined : others[flag.name]) ?? flags.value(flag.name);
+    if (flag.name === "context" && value === "") continue;
     const text = flag.kind === "duration"
       ? formatDuration(value as number)
       : flag.kind === "strings"
@@ -145,12 +185,16 @@ export function warningsOf(console: Console): Pick<Logger, "warn"> {
 /** Returns undefined if no flag asks for TLS. */
 async function readTls(
   flags: FlagValues,
-  { ignoresCertificate, hasOtherCas }: { ignoresCertificate: boolean; hasOtherCas: boolean },
+  { ignoresCertificate, hasOtherCas, context }: {
+    ignoresCertificate: boolean;
+    hasOtherCas: boolean;
+    context?: Context;
+  },
   endpoints: readonly string[],
   console: Console,
 ): Promise<TlsSettings | undefined> {
-  const [certificateFile, keyFile, caFile] = ["cert", "key", "cacert"].map((name) => {
-    const value = flags.string(name);
+  const [certificateFile, keyFile, caFile] = (["cert", "key", "cacert"] as const).map((name) => {
+    const value = settingOf(flags, context, name);
     if (value === "" && flags.isSet(name)) throw badArguments(`empty string is passed to --${name} option`);
     return ignoresCertificate && name !== "cacert" ? "" : value;
   });

@@ -2,6 +2,7 @@
 
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
 import { SNAPSHOT_RESTORE } from "../utl/mod.ts";
+import { withBackup } from "./context_backup.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -12,12 +13,14 @@ const KEY_FILE: Flag = {
   completes: "file",
 };
 
-const FROM: Flag = {
-  name: "from",
+const TO: Flag = {
+  name: "to",
   kind: "string",
   isSelector: true,
   usage: "URL of the backup: s3://bucket/folder, azblob://container/folder or file:///directory",
 };
+
+const FROM: Flag = { ...TO, name: "from", usage: `${TO.usage} (default: the context's)` };
 
 const CLUSTER: Flag = {
   name: "cluster",
@@ -41,7 +44,7 @@ const RUN: Command = {
     "its database at intervals. Run it on the member's machine, as a user who can read the data directory.\n" +
     "Run one for each member; the leader's does the work.",
   flags: [
-    { ...FROM, name: "to" },
+    TO,
     {
       name: "data-dir",
       kind: "string",
@@ -133,9 +136,8 @@ const LIST: Command = {
     usage: "print the identity and the end of each timeline as JSON, for a member",
     isHidden: true,
   }],
-  requiredFlags: ["from"],
   argumentCount: 0,
-  run: async (invocation) => (await import("./list.ts")).listBackups(invocation),
+  run: async (invocation) => (await import("./list.ts")).listBackups(withBackup(invocation)),
 };
 
 const TEMPORARY: Flag = {
@@ -210,9 +212,8 @@ const RESTORE: Command = {
     TEMPORARY,
     KEY_FILE,
   ],
-  requiredFlags: ["from"],
   argumentCount: 0,
-  run: async (invocation) => (await import("./restore.ts")).restoreBackup(invocation),
+  run: async (invocation) => (await import("./restore.ts")).restoreBackup(withBackup(invocation)),
 };
 
 const VERIFY: Command = {
@@ -228,9 +229,8 @@ const VERIFY: Command = {
     defaultValue: 15 * 60_000,
     usage: "fail if the backup ends longer ago than this; 0: accept any age",
   }],
-  requiredFlags: ["from"],
   argumentCount: 0,
-  run: async (invocation) => (await import("./verify.ts")).verifyBackup(invocation),
+  run: async (invocation) => (await import("./verify.ts")).verifyBackup(withBackup(invocation)),
 };
 
 export const BACKUP: Command = {

@@ -7,11 +7,12 @@
  *    but only while that leaves a reserve of free space.
  * 2. A restored directory or file appears complete and durable, or not at all.
  *
- * Read: commands; objects, member_source, parent, keeper, records, run, adopt; patient_objects, clusters, list, restore,
- * verify.
+ * Read: commands, context_backup; objects, member_source, parent, keeper, records, run, adopt; patient_objects,
+ * clusters, list, restore, verify.
  */
 
 export { ARCHIVE_FLAGS, BACKUP, LAST_READABLE, TARGET_FLAGS } from "./commands.ts";
+export { withBackup } from "./context_backup.ts";
 
 /** Imports the functions with which other commands read a backup. */
 export const archives = () => import("./clusters.ts");

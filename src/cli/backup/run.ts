@@ -38,7 +38,9 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   const stop = new AbortController();
   const parent = flags.boolean("for-parent") ? new ParentMember(() => stop.abort()) : undefined;
   // The archiver reads the disk of one member, so it cannot move to another if that one is exhausted.
-  const session = parent ? undefined : await openSession(invocation, { logsIn: false, isDiagnosing: true });
+  const session = parent
+    ? undefined
+    : await openSession(invocation, { logsIn: false, isDiagnosing: true, isLocal: true });
   const member: BackupSource = parent ?? memberSource(session!);
   const log = parent?.log ?? await console.log();
   let isLocationSettled = false;

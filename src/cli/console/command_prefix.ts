@@ -24,9 +24,9 @@ const REPEATED: readonly string[] = [
  * environment is read into `flags`: a variable must not be printed as a flag, because a command refuses a flag whose
  * variable is also set.
  */
-export function commandPrefixOf(flags: FlagValues, environment: Console["environment"]): string {
+export function commandPrefixOf(flags: FlagValues, environment: Console["environment"], contextName?: string): string {
   const variables: string[] = [];
-  const words: string[] = [];
+  const words: string[] = contextName === undefined ? [] : [`--context=${typedWord(contextName)}`];
   for (const name of REPEATED) {
     const variable = variableName(CLIENT_FLAGS.find((flag) => flag.name === name)!);
     const text = environment[variable];

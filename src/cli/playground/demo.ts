@@ -30,7 +30,12 @@ export async function runDemo({ flags, console }: Invocation): Promise<void> {
     peerUrl: `http://127.0.0.1:${port + index * PORT_STEP + 1}`,
   }));
   const endpoints = addresses.map(({ clientUrl }) => clientUrl);
-  const settings = { ...await readSettings(flags, console), endpoints, login: undefined, tls: undefined };
+  const settings = {
+    ...await readSettings(flags, console, { isLocal: true }),
+    endpoints,
+    login: undefined,
+    tls: undefined,
+  };
   const directory = temporaryDirectory("keelson-demo-", console);
   const members = ownMembers(directory, addresses, []);
   const interrupted = new Interruption(console).happened;

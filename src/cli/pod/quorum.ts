@@ -38,7 +38,7 @@ export async function checkUpgrade({ flags, console }: Invocation): Promise<void
     console.out("The upgrade may begin: no member has a pod.\n");
     return;
   }
-  const settings = await readSettings(flags, console).catch((error: unknown) => {
+  const settings = await readSettings(flags, console, { isLocal: true }).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(error.code, `${error.message}\n${REMEDY}`) : error;
   });
   const { canSpare, text } = await awaitSpare(settings, () => judgeCluster(settings, uptimeMsMin));
@@ -48,7 +48,7 @@ export async function checkUpgrade({ flags, console }: Invocation): Promise<void
 
 /** Waits, for a limited time, until the cluster can spare this member. It is meant for a pod's preStop hook. */
 export async function delayStop({ flags, console }: Invocation): Promise<void> {
-  const settings = await readSettings(flags, console);
+  const settings = await readSettings(flags, console, { isLocal: true });
   const { canSpare, text } = await awaitSpare(settings, async () => {
     const view = await readPeers(settings, settings.endpoints[0]);
     if (view === undefined) return { canSpare: true, text: "it does not serve" };

@@ -17,12 +17,12 @@ import { shellWord } from "../../base/text/key_text.ts";
 import { truncationError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
 import {
+  askConfirmation,
   badArguments,
   type Console,
   ExitCode,
   failed,
   type Invocation,
-  readConfirmation,
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { bumpAbove, stateWriters } from "../utl/mod.ts";
@@ -182,7 +182,7 @@ async function recoverFrom(
     }
     console.error(`Warning: ${loss}.\n`);
   }
-  if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
+  if (!await isWanted(self, idText(stopped.clusterId), flags.boolean("yes"), console)) return ExitCode.ERROR;
   const bump = newest - state.revision + ends.unknownCount + Number(bumpAbove(newest, flags, Date.now()));
   // An interrupted run may have moved autopilot.json aside already.
   const hasAutopilot = earlier?.hasAutopilot ||
@@ -341,12 +341,15 @@ function positionText({ index, term }: { readonly index: number; readonly term: 
   return `last entry ${index} of term ${term}`;
 }
 
-async function isWanted({ name }: ClusterMember, isAgreed: boolean, console: Console): Promise<boolean> {
+async function isWanted(
+  { name }: ClusterMember,
+  cluster: string,
+  isAgreed: boolean,
+  console: Console,
+): Promise<boolean> {
   if (isAgreed) return true;
-  if (console.isInputTerminal) {
-    console.out(`Turn ${name} into a single-member cluster? [y/N] `);
-    if (await readConfirmation(console)) return true;
-  }
+  const question = `Turn ${name} into a single-member cluster?`;
+  if (console.isInputTerminal && await askConfirmation(console, cluster, question, "out")) return true;
   console.out(`Nothing was changed.${console.isInputTerminal ? "" : " To proceed, run the command with --yes."}\n`);
   return false;
 }

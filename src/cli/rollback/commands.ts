@@ -1,7 +1,7 @@
 /** Declares `rollback`, `export` and `import` with their flags. Each implementation is imported when it runs. */
 
-import type { Command, Flag } from "../../terminal/command_line/mod.ts";
-import { ARCHIVE_FLAGS, TARGET_FLAGS } from "../backup/mod.ts";
+import { badArguments, type Command, type Flag, type Invocation } from "../../terminal/command_line/mod.ts";
+import { ARCHIVE_FLAGS, TARGET_FLAGS, withBackup } from "../backup/mod.ts";
 
 const SELECTION_FLAGS: readonly Flag[] = [
   {
@@ -20,8 +20,17 @@ const SELECTION_FLAGS: readonly Flag[] = [
     usage: "read the state from a backup URL or a snapshot file, instead of the cluster's history",
     completes: "file",
   },
+  { name: "from-backup", kind: "bool", usage: "read the state from the context's backup" },
   ...ARCHIVE_FLAGS,
 ];
+
+/** Turns --from-backup into --from. */
+function withSource(invocation: Invocation): Invocation {
+  if (!invocation.flags.boolean("from-backup")) return invocation;
+  const other = ["from", "continue", "undo"].find((name) => invocation.flags.isSet(name));
+  if (other !== undefined) throw badArguments(`--from-backup and --${other} are mutually exclusive`);
+  return withBackup(invocation);
+}
 
 const WRITE_FLAGS: readonly Flag[] = [
   { name: "dry-run", kind: "bool", usage: "list every difference, and write nothing" },
@@ -93,8 +102,7 @@ const ROLLBACK: Command = {
     name: "pattern",
     kind: "strings",
     isSelector: true,
-    usage:
-      "the keys that match, or with a final / those below; * matches within one segment",
+    usage: "the keys that match, or with a final / those below; * matches within one segment",
   }, {
     name: "only-missing",
     kind: "bool",
@@ -116,7 +124,7 @@ const ROLLBACK: Command = {
     kind: "bool",
     usage: "with --continue or --undo: also write the keys that other clients have changed",
   }],
-  run: async (invocation) => (await import("./rollback.ts")).rollBack(invocation),
+  run: async (invocation) => (await import("./rollback.ts")).rollBack(withSource(invocation)),
 };
 
 const EXPORT: Command = {
@@ -139,7 +147,7 @@ const EXPORT: Command = {
     kind: "bool",
     usage: "replace the export of another prefix or cluster, or a newer one",
   }],
-  run: async (invocation) => (await import("./export.ts")).exportPrefix(invocation),
+  run: async (invocation) => (await import("./export.ts")).exportPrefix(withSource(invocation)),
 };
 
 const IMPORT: Command = {

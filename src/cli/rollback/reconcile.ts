@@ -10,8 +10,8 @@ import {
   PrefixCheck,
   type ReplanOptions,
 } from "../../client/rollback/mod.ts";
-import type { Session } from "../../connection/mod.ts";
-import { ExitCode, failed, Interruption, type Invocation, readConfirmation } from "../../terminal/command_line/mod.ts";
+import { clusterName, type Session } from "../../connection/mod.ts";
+import { askConfirmation, ExitCode, failed, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
 import { harmlessJson, LiveLine } from "../../terminal/output/mod.ts";
 import { refusal } from "../target.ts";
 import { commandLine } from "./arguments.ts";
@@ -155,7 +155,7 @@ async function preview({ invocation, task, files, signal, line, say }: Run): Pro
   return plan;
 }
 
-async function isConfirmed({ invocation: { console }, signal }: Run, { changeCount }: Plan): Promise<boolean> {
+async function isConfirmed({ invocation: { console }, session, signal }: Run, { changeCount }: Plan): Promise<boolean> {
   if (!console.isInputTerminal) {
     throw failed(
       "nothing was changed: standard input is not a terminal, so the changes cannot be confirmed\n" +
@@ -163,9 +163,9 @@ async function isConfirmed({ invocation: { console }, signal }: Run, { changeCou
     );
   }
   signal.throwIfAborted();
-  console.error(`Change ${keyCountText(changeCount)}? [y/N] `);
+  const asked = askConfirmation(console, clusterName(session.settings), `Change ${keyCountText(changeCount)}?`);
   const interrupted = new Promise<never>((_, reject) => signal.addEventListener("abort", reject));
-  return await Promise.race([readConfirmation(console), interrupted]);
+  return await Promise.race([asked, interrupted]);
 }
 
 async function execute({ invocation, session, task, files, signal, line, say }: Run, plan: Plan): Promise<Outcome> {

@@ -2,7 +2,7 @@ import { existsSync, lstatSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { attempt } from "../../base/errors/attempt.ts";
 import { timeText } from "../../base/text/time_text.ts";
-import { readSecretFile } from "../../connection/mod.ts";
+import { chosenContext, readSecretFile } from "../../connection/mod.ts";
 import { badArguments, ExitCode, failed, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
@@ -58,7 +58,7 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
 }
 
 async function secretsOf({ flags, console }: Invocation): Promise<Secrets> {
-  const file = await readSecretFile(flags, console);
+  const file = await readSecretFile(flags, console, chosenContext(flags, console));
   if (file === "") throw badArguments("pass the cluster's secret with --secret-file or KEELSON_SECRET_FILE");
   return readInput(() => watchSecrets(file, () => {}).current, ExitCode.BAD_ARGUMENTS);
 }

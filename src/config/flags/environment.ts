@@ -1,5 +1,6 @@
 /** Settings from `ETCD_...` and `KEELSON_...` variables: the flag's name in capitals, dashes as underscores. */
 
+import { CONTEXT_VARIABLE } from "../../base/context_names.ts";
 import { invisibleCharacterIn } from "../../base/text/pasted.ts";
 import { beginsNear } from "../../base/text/typo.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
@@ -155,7 +156,7 @@ function knownVariables(): string[] {
 function* unknownVariables(environment: Environment): Generator<UnknownVariable> {
   const known = knownVariables();
   for (const [name, text] of Object.entries(environment)) {
-    if (!text || known.includes(name) || OF_THE_PLATFORM.test(name)) continue;
+    if (!text || known.includes(name) || name === CONTEXT_VARIABLE || OF_THE_PLATFORM.test(name)) continue;
     // Skip names whose prefix resembles neither ETCD_ nor KEELSON_. Kubernetes sets several variables for each Service,
     // and comparing each with every setting would slow the start.
     if (!beginsNear(name, PREFIX) && !beginsNear(name, OWN_PREFIX)) continue;

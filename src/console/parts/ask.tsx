@@ -3,7 +3,9 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { overview } from "../cluster.ts";
 import { Dialog } from "./dialog.tsx";
+import { id } from "./format.ts";
 import { WriteForm, type WriteFormProps } from "./write.tsx";
 
 export interface Question {
@@ -46,6 +48,7 @@ function Form({ question }: { readonly question: Question }) {
         run={(...form) => run(...form).then((written) => (close(), written))}
       >
         {text !== undefined && <p class="wrap">{text}</p>}
+        {overview.value && <p class="quiet">Cluster {id(overview.value.cluster_id)}, at {location.host}</p>}
         {fields}
         {confirmation !== undefined && (
           <label class="field">

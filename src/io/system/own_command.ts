@@ -1,6 +1,8 @@
 /** Builds command lines that invoke this program, both to start members and to show users what to type. */
 
+import { existsSync } from "node:fs";
 import process from "node:process";
+import { CONTEXT_VARIABLE, contextsPath } from "../../base/context_names.ts";
 import { shellWord } from "../../base/text/key_text.ts";
 import { loaderStart } from "./loader/mod.ts";
 
@@ -53,9 +55,15 @@ export function typedClientCommand(command: string, flags: TypedFlags): string {
     const variable = `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`;
     const text = String(value);
     const isExported = name !== "secret-file" && Boolean(process.env[variable]);
-    if (!isExported && name === "endpoints" && /^(?:http:\/\/)?(?:localhost|127\.0\.0\.1):2379$/.test(text)) continue;
+    if (!isExported && name === "endpoints" && isDefaultEndpoint(text)) continue;
     if (isExported && process.platform !== "win32") variables.push(`${variable}=${typedWord(text)}`);
     else words.push(value === true ? `--${name}` : `--${name} ${typedWord(text)}`);
   }
   return [...variables, typedCommand(), command, ...words].join(" ");
+}
+
+/** Whether a command without --endpoints reaches `endpoint`. With contexts, it may reach another cluster. */
+function isDefaultEndpoint(endpoint: string): boolean {
+  const hasContexts = process.env[CONTEXT_VARIABLE] !== undefined || existsSync(contextsPath(process.env) ?? "");
+  return !hasContexts && /^(?:http:\/\/)?(?:localhost|127\.0\.0\.1):2379$/.test(endpoint);
 }

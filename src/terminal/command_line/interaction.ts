@@ -34,8 +34,14 @@ export class Interruption {
   }
 }
 
-/** Reads the reply to a "[y/N]" prompt from the terminal, and returns whether it is "y" or "yes". */
-export async function readConfirmation(console: Console): Promise<boolean> {
+/** Asks on the terminal whether to change `cluster`, and returns whether the reply is "y" or "yes". */
+export async function askConfirmation(
+  console: Console,
+  cluster: string,
+  question: string,
+  stream: "out" | "error" = "error",
+): Promise<boolean> {
+  console[stream](`Cluster: ${cluster}\n${question} [y/N] `);
   for await (const typed of console.input()) return /^y(?:es)?$/i.test(utf8Text(typed).trim());
   return false;
 }

@@ -24,11 +24,11 @@ export {
   readInput,
 } from "./command.ts";
 export { execute, flagAdvice, namesNear } from "./execute.ts";
-export { type Completed, type Flag, FlagError, NOT_UTF8, readFlagValue } from "./flag.ts";
+export { type Completed, type Flag, FlagError, type FlagValue, NOT_UTF8, readFlagValue } from "./flag.ts";
 export { FlagValues } from "./flag_values.ts";
 export { findCommand, flagsOf, parseFlags, UsageError } from "./parse.ts";
 export { flagHead, flagsText, flagUsage, rowsText } from "./usage.ts";
-export { Interruption, readConfirmation } from "./interaction.ts";
+export { askConfirmation, Interruption } from "./interaction.ts";
 export {
   flagNameIn,
   flagNamesInside,

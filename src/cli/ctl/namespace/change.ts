@@ -6,13 +6,13 @@ import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import { KV, type Namespace, type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import type { CallOptions } from "../../../client/mod.ts";
 import { keyCountText, PrefixCheck } from "../../../client/rollback/mod.ts";
-import { openSession, type Session } from "../../../connection/mod.ts";
+import { clusterName, openSession, type Session } from "../../../connection/mod.ts";
 import {
+  askConfirmation,
   badArguments,
   type Console,
   failed,
   type Invocation,
-  readConfirmation,
 } from "../../../terminal/command_line/mod.ts";
 import { harmlessJson } from "../../../terminal/output/mod.ts";
 import { isJson } from "../../overview/mod.ts";
@@ -120,7 +120,7 @@ async function deleteKeys(invocation: Invocation, session: Session, name: Uint8A
   if (!namespace.each) refuseDoubt(invocation, ...await prefixDoubts(session, name, namespace.prefix));
   if (!invocation.flags.boolean("yes")) {
     const { count } = await session.call(KV.range, { ...range, count_only: true }, maintenance(session));
-    await confirm(invocation.console, namespace, Number(count));
+    await confirm(invocation.console, session, namespace, Number(count));
     if (!equalBytes((await read()).prefix, namespace.prefix)) {
       throw failed("the namespace has another prefix now; nothing was deleted");
     }
@@ -129,11 +129,15 @@ async function deleteKeys(invocation: Invocation, session: Session, name: Uint8A
 }
 
 /** Asks whether to delete the namespace's `count` keys, and throws a CommandError unless the user agrees. */
-async function confirm(console: Console, { prefix, each }: Namespace, count: number): Promise<void> {
+async function confirm(
+  console: Console,
+  { settings }: Session,
+  { prefix, each }: Namespace,
+  count: number,
+): Promise<void> {
   const what = `${keyCountText(count)} with the prefix ${keyText(prefix)}${each ? ", of all its children" : ""}`;
   if (!console.isInputTerminal) throw badArguments(`this would delete ${what}; pass --yes to confirm`);
-  console.error(`Delete ${what}? [y/N] `);
-  if (!await readConfirmation(console)) throw failed("nothing was deleted");
+  if (!await askConfirmation(console, clusterName(settings), `Delete ${what}?`)) throw failed("nothing was deleted");
 }
 
 function printJson(console: Console, value: object): void {
