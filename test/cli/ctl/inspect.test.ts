@@ -141,7 +141,9 @@ test("history --prefix shows every value of a history that it does not keep in m
   const [deleted, ...puts] = await json("history", "long/", "--prefix", "--limit=0");
   expect(deleted).toMatchObject({ type: "DELETE", key: "long/0" });
   expect(puts.map(({ value }: { value: string }) => values.indexOf(value))).toEqual([...values.keys()].reverse());
-  expect(await json("history", "long/", "--prefix", "--limit=33")).toEqual([deleted, ...puts.slice(0, 32)]);
+  // The time of the newest revisions is the current one, until the member has noted them.
+  const expected = [deleted, ...puts.slice(0, 32)].map((change) => ({ ...change, time: expect.any(String) }));
+  expect(await json("history", "long/", "--prefix", "--limit=33")).toEqual(expected);
 });
 
 test("history --diff shows what each change did, as far as the history has it", async () => {
