@@ -1,6 +1,6 @@
 /** Chooses the context of a command, and completes its flags from it. */
 
-import { CONTEXT_VARIABLE } from "../base/context_names.ts";
+import { CONTEXT_VARIABLE } from "../base/text/context_names.ts";
 import { badArguments, type Console, type FlagValues } from "../terminal/command_line/mod.ts";
 import { type Context, contextNamed, readContexts } from "./context_file.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { existsSync, readFileSync } from "node:fs";
-import { contextsPath } from "../base/context_names.ts";
+import { contextsPath } from "../base/text/context_names.ts";
 import { badArguments, type Console, failed } from "../terminal/command_line/mod.ts";
 
 /** The settings of a context besides its endpoints. Each is named after the flag of `context add` that sets it. */

@@ -1,4 +1,4 @@
-import { CONTEXT_VARIABLE } from "../base/context_names.ts";
+import { CONTEXT_VARIABLE } from "../base/text/context_names.ts";
 import { isNearMiss } from "../base/text/typo.ts";
 import {
   badArguments,

@@ -2,7 +2,7 @@
 
 import { accessSync, constants, existsSync, mkdirSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { contextsPath } from "../../base/context_names.ts";
+import { contextsPath } from "../../base/text/context_names.ts";
 import { targetOf } from "../../client/grpc/mod.ts";
 import { backupUrl } from "../../config/mod.ts";
 import {

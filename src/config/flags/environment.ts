@@ -1,6 +1,6 @@
 /** Settings from `ETCD_...` and `KEELSON_...` variables: the flag's name in capitals, dashes as underscores. */
 
-import { CONTEXT_VARIABLE } from "../../base/context_names.ts";
+import { CONTEXT_VARIABLE } from "../../base/text/context_names.ts";
 import { invisibleCharacterIn } from "../../base/text/pasted.ts";
 import { beginsNear } from "../../base/text/typo.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import process from "node:process";
-import { CONTEXT_VARIABLE, contextsPath } from "../../base/context_names.ts";
+import { CONTEXT_VARIABLE, contextsPath } from "../../base/text/context_names.ts";
 import { shellWord } from "../../base/text/key_text.ts";
 import { loaderStart } from "./loader/mod.ts";
 
