@@ -17,6 +17,7 @@ const NOISE = [
   ...["now_ms", "start_ms", "sync_p99_ms", "calls_per_second"].map((name) => `MemberState.${name}`),
   "NamespaceUsage.requests_per_second",
   "ObserveResponse.position",
+  "OverviewResponse.history_age_ms",
   "WatchResponse.marks",
   "SeriesResponse.start_ms",
   "RevisionAtResponse",
