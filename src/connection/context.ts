@@ -3,6 +3,7 @@
 import { CONTEXT_VARIABLE } from "../base/text/context_names.ts";
 import { badArguments, type Console, type FlagValues } from "../terminal/command_line/mod.ts";
 import { type Context, contextNamed, readContexts } from "./context_file.ts";
+import { variableName } from "./environment.ts";
 
 export type NamedContext = Context & { readonly name: string };
 
@@ -19,7 +20,12 @@ export function chosenContext(flags: FlagValues, console: Console, { isLocal = f
   const isNamed = flags.isSet("context");
   const obstacle = console.program === "etcdctl" ? "etcdctl" : givenAddress(flags, console);
   if (isNamed && obstacle !== undefined) throw badArguments(`--context cannot be used with ${obstacle}`);
-  if (!isNamed && (isLocal || obstacle !== undefined)) return undefined;
+  if (!isNamed && isLocal) return undefined;
+  // A flag overrides a variable, but of two variables either may be the forgotten one.
+  if (ADDRESS_VARIABLES.includes(obstacle ?? "") && console.environment[CONTEXT_VARIABLE] !== undefined) {
+    throw badArguments(`${CONTEXT_VARIABLE} cannot be used with ${obstacle}: unset one of them`);
+  }
+  if (obstacle !== undefined) return undefined;
   const contexts = readContexts(console.environment);
   const name = isNamed ? flags.string("context") : console.environment[CONTEXT_VARIABLE] ?? contexts.current;
   // An empty variable is probably a mistake in a script, which must not fall back to another cluster.
@@ -37,9 +43,38 @@ export function overridingVariable(environment: Console["environment"]): string 
   return [...ADDRESS_VARIABLES, CONTEXT_VARIABLE].find((name) => environment[name] !== undefined);
 }
 
+/** These flags say who the client is, or whom it trusts. */
+export const CREDENTIAL_FLAGS: readonly string[] = [
+  "secret-file",
+  "cert",
+  "key",
+  "cacert",
+  "insecure-skip-tls-verify",
+  "user",
+  "password",
+  "auth-jwt-token",
+];
+
 /**
- * Returns the value of a flag, or else the context's. Call it after the variables are read. A certificate and its key
- * are replaced together, and any given identity replaces the context's user.
+ * Returns the variables that apply beside `context`, and warns of the others. A credential in a variable may belong to
+ * another cluster, so it is left out. The exception is the password of the context's user, which no context holds.
+ */
+export function environmentBeside(
+  context: NamedContext | undefined,
+  flags: FlagValues,
+  console: Console,
+): Console["environment"] {
+  if (context === undefined) return console.environment;
+  const isOwnUser = settingOf(flags, context, "user") === context.user;
+  const ignored = CREDENTIAL_FLAGS.filter((name) => name !== "password" || !isOwnUser)
+    .map((name) => variableName({ name })).filter((name) => console.environment[name]);
+  for (const name of ignored) console.error(`Warning: ${name} is ignored with the context ${context.name}.\n`);
+  return Object.fromEntries(Object.entries(console.environment).filter(([name]) => !ignored.includes(name)));
+}
+
+/**
+ * Returns the value of a flag, or else the context's. A certificate and its key are replaced together, and any given
+ * identity replaces the context's user.
  */
 export function settingOf(flags: FlagValues, context: Context | undefined, name: keyof typeof REPLACED_BY): string {
   const isReplaced = REPLACED_BY[name].some((flag) => flags.isSet(flag));

@@ -22,7 +22,7 @@ const OF_WATCH: ReadonlySet<string> = new Set(["ETCDCTL_WATCH_KEY", "ETCDCTL_WAT
  * Returns the environment variable of a client flag, such as ETCDCTL_DIAL_TIMEOUT for --dial-timeout. --secret-file
  * uses the same variable as the server's flag.
  */
-export function variableName(flag: Flag): string {
+export function variableName(flag: Pick<Flag, "name">): string {
   if (flag.name === "secret-file") return SECRET_VARIABLE;
   if (flag.name === "context") return CONTEXT_VARIABLE;
   return PREFIX + flag.name.toUpperCase().replaceAll("-", "_");
@@ -41,8 +41,12 @@ export function misspelledSecretVariables(environment: Console["environment"]): 
  * its variable is an error, an invalid boolean is false, and an invalid number or duration is ignored. Unlike
  * etcdctl, it never logs a value, which may be a password under the wrong name. Throws a CommandError.
  */
-export async function readEnvironment(flags: FlagValues, console: Console): Promise<void> {
-  for (const name in console.environment) {
+export async function readEnvironment(
+  flags: FlagValues,
+  environment: Console["environment"],
+  console: Console,
+): Promise<void> {
+  for (const name in environment) {
     const meant = name.replace(/^KEELSON_/, PREFIX);
     if (meant !== name && CLIENT_FLAGS.some((flag) => variableName(flag) === meant)) {
       (await console.log()).warn("unrecognized environment variable", {
@@ -51,7 +55,7 @@ export async function readEnvironment(flags: FlagValues, console: Console): Prom
       });
     }
     if (!name.startsWith(PREFIX) || OF_WATCH.has(name)) continue;
-    const text = console.environment[name];
+    const text = environment[name];
     if (text === undefined) continue;
     const flag = CLIENT_FLAGS.find((flag) => variableName(flag) === name);
     if (flag === undefined || text === "") {

@@ -13,7 +13,7 @@
  * tls_advice, diagnosis.
  */
 
-export { chosenContext, overridingVariable } from "./context.ts";
+export { chosenContext, CREDENTIAL_FLAGS, environmentBeside, overridingVariable } from "./context.ts";
 export {
   type Context,
   CONTEXT_FILES,

@@ -10,7 +10,7 @@ import {
 } from "../terminal/command_line/mod.ts";
 import { misspelledSecretVariables, readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
-import { chosenContext, settingOf } from "./context.ts";
+import { chosenContext, environmentBeside, settingOf } from "./context.ts";
 import type { Context } from "./context_file.ts";
 import { speaksTls } from "./endpoint.ts";
 import { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
@@ -53,8 +53,8 @@ export type Login =
 const KEEPALIVE_MS_MIN = 10_000;
 
 /**
- * Reads the connection settings from the flags, the environment and the context, in that order of precedence. See
- * `chosenContext` for `isLocal`. Throws a CommandError with etcdctl's exit code.
+ * Reads the connection settings from the flags, and then from the context or the environment. See `chosenContext` for
+ * `isLocal`. Throws a CommandError with etcdctl's exit code.
  */
 export async function readSettings(
   flags: FlagValues,
@@ -64,13 +64,14 @@ export async function readSettings(
   const context = chosenContext(flags, console, { isLocal });
   // Commands that are suggested with these flags then name the context, and stay right when another becomes current.
   if (context !== undefined) flags.set(flags.find("context")!, context.name);
-  const secretFile = await readSecretFile(flags, console, context);
+  const environment = environmentBeside(context, flags, console);
+  const secretFile = await readSecretFile(flags, environment, console, context);
   const isRoot = flags.isSet("secret-file");
   if (isRoot && flags.isSet("cert")) {
     throw badArguments("--secret-file and --cert cannot be used together: each says who the client is");
   }
   // From here on, a flag also counts as set if its variable is. etcdctl does not tell them apart either.
-  await readEnvironment(flags, console);
+  await readEnvironment(flags, environment, console);
   if (flags.boolean("debug")) printSettings(flags, { ...context, "secret-file": secretFile }, console);
   const discovered = await discoverEndpoints(flags, console);
   const endpoints = discovered.length > 0 ? discovered : context?.endpoints ?? readList(flags.strings("endpoints"));
@@ -111,17 +112,18 @@ export function clusterName({ contextName, endpoints }: ClientSettings): string 
 
 /**
  * Returns the path in --secret-file, its variable or the context, or "". Warns of a misspelled variable, and if other
- * users can read the file.
+ * users can read the file. `environment` is the result of `environmentBeside`.
  */
 export async function readSecretFile(
   flags: FlagValues,
+  environment: Console["environment"],
   console: Console,
   context: Context | undefined,
 ): Promise<string> {
   const file = flags.isSet("secret-file")
     ? flags.string("secret-file")
-    : console.environment[SECRET_VARIABLE] || (context?.["secret-file"] ?? "");
-  for (const name of file === "" ? misspelledSecretVariables(console.environment) : []) {
+    : environment[SECRET_VARIABLE] || (context?.["secret-file"] ?? "");
+  for (const name of file === "" ? misspelledSecretVariables(environment) : []) {
     console.error(`Warning: ${name} has no effect, but looks like ${SECRET_VARIABLE}: rename or remove it\n`);
   }
   const exposure = file === "" ? undefined : (await import("../transport/tls/mod.ts")).exposureOf(file);

@@ -47,7 +47,7 @@ function invocationOf(args: string[], environment: object = {}, program: string 
   const flags = new FlagValues(CLIENT_FLAGS);
   parseFlags(args, flags);
   // Credentials watch their files, and log when those are removed after the tests.
-  const streams = { askSecret: async () => "typed", log: async () => silentLogger };
+  const streams = { askSecret: async () => "typed", error: () => {}, log: async () => silentLogger };
   return [flags, { program, environment: { HOME: home, ...environment }, ...streams } as never];
 }
 
@@ -57,7 +57,7 @@ test("endpoints come before --context's variable, and that before the current co
   expect(await reached("")).toBe("prod");
   expect(await reached(" --context staging", { KEELSON_CONTEXT: "prod" })).toBe("staging");
   expect(await reached("", { KEELSON_CONTEXT: "staging" })).toBe("staging");
-  expect(await reached("", { KEELSON_CONTEXT: "safe", ETCDCTL_ENDPOINTS: staging })).toBe("staging");
+  expect(await reached(` --endpoints ${staging}`, { KEELSON_CONTEXT: "safe" })).toBe("staging");
   expect((await run("endpoint health --context staging")).out).toContain(staging);
 });
 
@@ -87,6 +87,35 @@ test("a given credential replaces that of the context", async () => {
   });
 });
 
+test("a context gets no credential from a variable, except its own user's password", async () => {
+  const names = ["USER", "PASSWORD", "AUTH_JWT_TOKEN", "CERT", "KEY", "CACERT"].map((name) => `ETCDCTL_${name}`);
+  const variables = {
+    ...Object.fromEntries([...names, "KEELSON_SECRET_FILE"].map((name) => [name, "other"])),
+    ETCDCTL_INSECURE_SKIP_TLS_VERIFY: "true",
+  };
+  const settings = (...args: string[]) => readSettings(...invocationOf(args, variables));
+  expect(await settings()).toMatchObject({ tls: undefined, login: undefined, skipsVerification: false });
+  expect(await settings("--context", "safe")).toMatchObject({
+    tls: { secret: { file: secret } },
+    login: { name: "alice", password: "other" },
+  });
+  expect((await settings("--context", "safe", "--user", "bob")).login).toMatchObject({
+    name: "bob",
+    password: "typed",
+  });
+  const both = { KEELSON_CONTEXT: "safe", ETCDCTL_ENDPOINTS: staging, ETCDCTL_USER: "bob:pw" };
+  expect((await readSettings(...invocationOf([], both, "etcdctl"))).login).toMatchObject({ name: "bob" });
+});
+
+test("cert issue uses the context's secret in spite of the variable, and names the context", async () => {
+  const environment = { KEELSON_SECRET_FILE: join(home, "missing") };
+  expect(await run(`cert issue root --context safe --out ${home}`, { environment })).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('"root" of the context safe'),
+    error: "Warning: KEELSON_SECRET_FILE is ignored with the context safe.\n",
+  });
+});
+
 test("questions name the cluster, and suggested commands the context", async () => {
   const typing = { isInputTerminal: true, input: "y\n" };
   await run("put /q/a 1");
@@ -96,6 +125,13 @@ test("questions name the cluster, and suggested commands the context", async () 
   await run(`namespace create q --prefix /q/ --endpoints ${staging}`);
   const deleted = await run(`namespace delete q --delete-keys --endpoints ${staging}`, typing);
   expect(deleted.error).toContain(`Cluster: ${staging}\nDelete`);
+});
+
+test("a suggested command repeats a credential's flag although its ignored variable is set", async () => {
+  await run("put /r/a 1");
+  const environment = { ETCDCTL_INSECURE_SKIP_TLS_VERIFY: "true" };
+  const line = "rollback --prefix /r/ --to-revision 1 --yes --insecure-skip-tls-verify=false";
+  expect((await run(line, { environment })).out).toContain("--context prod --insecure-skip-tls-verify=false");
 });
 
 test("a member's suggested commands name the default endpoint once there are contexts", () => {
@@ -150,6 +186,10 @@ test.each<[string, string, ToolOptions?]>([
   ["put a 1 --context typo", "no context"],
   ["put a 1 --context prod --endpoints 127.0.0.1:1", "cannot be used with --endpoints"],
   ["put a 1 --context prod", "cannot be used with etcdctl", { program: "etcdctl" }],
+  ["del a", "cannot be used with ETCDCTL_ENDPOINTS", {
+    environment: { KEELSON_CONTEXT: "prod", ETCDCTL_ENDPOINTS: "127.0.0.1:1" },
+  }],
+  ["cert issue root", "the context prod has no secret", { environment: { KEELSON_SECRET_FILE: secret } }],
   ["put a 1", "KEELSON_CONTEXT is empty", { environment: { KEELSON_CONTEXT: "" } }],
 ])("%s is refused: %s", async (...[line, text, options]) => {
   const before = readFileSync(file, "utf8");

@@ -2,7 +2,7 @@
 
 import { keyText, shellWord } from "../../base/text/key_text.ts";
 import type { LeasePolicy } from "../../client/rollback/mod.ts";
-import { CLIENT_FLAGS } from "../../connection/mod.ts";
+import { CLIENT_FLAGS, CREDENTIAL_FLAGS } from "../../connection/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { readRevision } from "../moment.ts";
 import { readPrefix } from "../target.ts";
@@ -56,7 +56,9 @@ export function prefixName(prefix: Uint8Array): string {
 export function commandLine({ flags, console }: Invocation, words: readonly string[]): string {
   const connection = CLIENT_FLAGS.flatMap(({ name, kind }) => {
     // Omit flags that come from the environment, because a command refuses a flag whose variable is also set.
-    const isVariable = Boolean(console.environment[`ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`]);
+    const isVariableIgnored = flags.isSet("context") && CREDENTIAL_FLAGS.includes(name);
+    const isVariable = !isVariableIgnored &&
+      Boolean(console.environment[`ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`]);
     if (!flags.isSet(name) || isVariable || SECRET_FLAGS.includes(name) || name === "write-out") return [];
     if (kind === "bool") return [`--${name}=${flags.boolean(name)}`];
     if (kind === "duration") return [`--${name}`, `${flags.duration(name)}ms`];

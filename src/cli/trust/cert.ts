@@ -2,7 +2,7 @@ import { existsSync, lstatSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { attempt } from "../../base/errors/attempt.ts";
 import { timeText } from "../../base/text/time_text.ts";
-import { chosenContext, readSecretFile } from "../../connection/mod.ts";
+import { chosenContext, environmentBeside, readSecretFile } from "../../connection/mod.ts";
 import { badArguments, ExitCode, failed, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
@@ -17,7 +17,7 @@ export async function printCa(invocation: Invocation): Promise<void> {
 }
 
 export async function bundleOf(invocation: Invocation, realm: "client" | "peer"): Promise<string> {
-  return await derivedBundle(await secretsOf(invocation), realm);
+  return await derivedBundle((await secretsOf(invocation)).secrets, realm);
 }
 
 export async function issueCertificate(invocation: Invocation): Promise<void> {
@@ -30,7 +30,7 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
   const directory = flags.string("out");
   if (directory === "") throw badArguments("empty string is passed to --out option");
 
-  const secrets = await secretsOf(invocation);
+  const { secrets, contextName } = await secretsOf(invocation);
   const nowMs = Date.now();
   const signer = await DerivedCa.of(secrets[0], "client");
   const made = await signer.issue({ commonName: user, hosts: [], usages: ["client"], lifetimeMs }, nowMs);
@@ -51,16 +51,23 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
     throw failed((error as Error).message);
   }
   const until = timeText(nowMs + lifetimeMs);
+  const origin = contextName === undefined ? "" : ` of the context ${contextName}`;
   console.out(
-    `Issued a certificate for user ${JSON.stringify(user)}, valid until ${until}. Use it with:\n` +
+    `Issued a certificate for user ${JSON.stringify(user)}${origin}, valid until ${until}. Use it with:\n` +
       `  --cacert ${ca.path} --cert ${certificate.path} --key ${key.path}\n`,
   );
 }
 
-async function secretsOf({ flags, console }: Invocation): Promise<Secrets> {
-  const file = await readSecretFile(flags, console, chosenContext(flags, console));
+/** `contextName` is set if a context has supplied the secret. */
+async function secretsOf({ flags, console }: Invocation): Promise<{ secrets: Secrets; contextName?: string }> {
+  const context = flags.isSet("secret-file") && !flags.isSet("context") ? undefined : chosenContext(flags, console);
+  const file = await readSecretFile(flags, environmentBeside(context, flags, console), console, context);
+  if (file === "" && context !== undefined) {
+    throw badArguments(`the context ${context.name} has no secret: pass the cluster's with --secret-file`);
+  }
   if (file === "") throw badArguments("pass the cluster's secret with --secret-file or KEELSON_SECRET_FILE");
-  return readInput(() => watchSecrets(file, () => {}).current, ExitCode.BAD_ARGUMENTS);
+  const secrets = readInput(() => watchSecrets(file, () => {}).current, ExitCode.BAD_ARGUMENTS);
+  return { secrets, contextName: flags.isSet("secret-file") ? undefined : context?.name };
 }
 
 /** Derives a file name from a user name. It cannot escape the directory on any system, or collide with ca.crt. */
