@@ -35,9 +35,9 @@ const REPORT =
 const readReport = (): string => ["report", "limits"].map((name) => readFileSync(join(cwd, name), "utf8")).join("");
 
 const RUNNERS = {
-  lock: `$K lock name -- ${REPORT}`,
+  lock: `"$K" lock name -- ${REPORT}`,
   // A command that fails ends the watch.
-  watch: `$K watch --rev 1 key -- ${REPORT.replace(/'$/, "; exit 1'")} 2> /dev/null`,
+  watch: `"$K" watch --rev 1 key -- ${REPORT.replace(/'$/, "; exit 1'")} 2> /dev/null`,
 };
 
 for (const [name, runner] of Object.entries(RUNNERS)) {
@@ -65,10 +65,10 @@ for (const [name, runner] of Object.entries(RUNNERS)) {
 }
 
 testWith([LINUX], "the command of lock reads a process substitution", async () => {
-  expect(await bash("$K lock name -- cat <(echo a) <(echo b)")).toBe("a\nb\n");
+  expect(await bash('"$K" lock name -- cat <(echo a) <(echo b)')).toBe("a\nb\n");
 });
 
 testWith([LINUX], "Keelson raises its own limit on open files", async () => {
-  const script = "ulimit -n 500; ulimit -Sn 100; $K lock name -- sh -c 'grep -h \"open files\" /proc/$PPID/limits'";
+  const script = `ulimit -n 500; ulimit -Sn 100; "$K" lock name -- sh -c 'grep -h "open files" /proc/$PPID/limits'`;
   expect(await bash(script)).toMatch(/^Max open files +500 +500 /);
 });
