@@ -1,5 +1,6 @@
 /** The subject of a request as JSON fields, within the size limit of a line. */
-import { base64, utf8Text } from "../../../base/bytes.ts";
+import { base64, EMPTY_BYTES, utf8Text } from "../../../base/bytes.ts";
+import { type KeySpan, rangeSpan, unite } from "../../../base/key_spans.ts";
 import type { AuditedKey } from "../../../io/audit.ts";
 import type { AuditSubject } from "../../declaration.ts";
 import type { IsChosen } from "./chosen_reads.ts";
@@ -8,7 +9,7 @@ import type { IsChosen } from "./chosen_reads.ts";
 export const AUDIT_NAME_SIZE_MAX = 1024;
 /**
  * Once a line's keys take this many characters, further keys are omitted and only their number is written. Chosen reads
- * have this much for themselves, so that other keys cannot push them out of the line.
+ * have this much for themselves, so that other keys cannot push them out of the line. One range covers further ones.
  */
 export const AUDIT_RANGES_SIZE_MAX = 8 * 1024;
 
@@ -26,19 +27,31 @@ function keysText(keys: Iterable<AuditedKey>, isChosen: IsChosen | undefined): s
   let text = "";
   let chosenSize = 0;
   let leftOutCount = 0;
+  const unlistedReads: KeySpan[] = [];
   for (const operation of keys) {
     const isChosenRead = isChosen?.(operation) === true;
     if ((isChosenRead ? chosenSize : text.length - chosenSize) > AUDIT_RANGES_SIZE_MAX) {
       leftOutCount++;
+      if (isChosenRead) unlistedReads.push(rangeSpan(operation.key, operation.rangeEnd ?? EMPTY_BYTES));
       continue;
     }
-    const { use, key, rangeEnd } = operation;
-    const end = rangeEnd?.length ? `,${bytesField("end", rangeEnd)}` : "";
-    const entry = `${text && ","}{"do":"${use}",${bytesField("key", key)}${end}}`;
+    const entry = `${text && ","}${operationText(operation)}`;
     text += entry;
     if (isChosenRead) chosenSize += entry.length;
   }
+  if (unlistedReads.length > 0) text += `,${operationText(readCovering(unlistedReads))}`;
   return text && `"keys":[${text}]${leftOutCount === 0 ? "" : `,"keysLeftOut":${leftOutCount}`}`;
+}
+
+function operationText({ use, key, rangeEnd }: AuditedKey): string {
+  const end = rangeEnd?.length ? `,${bytesField("end", rangeEnd)}` : "";
+  return `{"do":"${use}",${bytesField("key", key)}${end}}`;
+}
+
+/** Returns a read of the smallest range that contains all of `spans`. */
+function readCovering(spans: readonly KeySpan[]): AuditedKey {
+  const united = unite(spans);
+  return { use: "read", key: united[0].start, rangeEnd: united.at(-1)!.end ?? Uint8Array.of(0) };
 }
 
 /** Truncates a string from a client to AUDIT_NAME_SIZE_MAX. */

@@ -359,6 +359,17 @@ describe("with chosen prefixes", () => {
     expect(keys.length + keysLeftOut).toBe(count + 1);
   });
 
+  test("one range covers the chosen reads that do not fit into the line", async () => {
+    const names = Array.from({ length: 128 }, (_, i) => `s/${227 - i}`.padEnd(100, "x"));
+    await server.call(KV.method.txn, { success: names.map((name) => read(name)) });
+    const [{ keys, keysLeftOut }] = lines.take() as { keys: object[]; keysLeftOut: number }[];
+    const listedCount = names.length - keysLeftOut;
+    expect(keys).toEqual([
+      ...names.slice(0, listedCount).map((key) => ({ do: "read", key })),
+      { do: "read", key: names.at(-1), end: `${names[listedCount]}\0` },
+    ]);
+  });
+
   test("a stream has a line for each chosen watcher, and gets no further one while no line may be lost", async () => {
     const stream = server.stream(Watch.method.watch);
     for (const key of ["a", "s/a", "s/b"]) {
