@@ -50,6 +50,7 @@ test.each([
   [BACKUP, ["KEELSON_BACKUP_KEY=key"], "set --backup-key-file"],
   [BACKUP, ["ETCD_BACKUP_KEY_PATH=key"], "set --backup-key-file"],
   ["", ["KEELSON_AUTH_USERS=users.yaml"], "set --auth-users-file"],
+  ["audit-log: audit.log\naudit-read-prefix: s/", [], "set --audit-read-prefixes"],
   ["security: {client-cert-auth: true}", [], "client-transport-security.client-cert-auth"],
   ["client-transport-security: {allowed-cn: [ann]}", [], "set --trusted-ca-file"],
 ])("a new member refuses %j with %j", async (text, variables, remedy) => {

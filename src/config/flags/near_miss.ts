@@ -21,8 +21,12 @@ export function refuseNearMiss(written: string, spellings: string[], missing: st
   throw new Error(withCause(text, cause));
 }
 
-/** Returns the names under which a flag is commonly mistaken. A protection's file is often named without "-file". */
+/**
+ * Returns the names under which a flag is commonly mistaken. A protection's file is often named without "-file", and a
+ * list of prefixes in the singular.
+ */
 export function mistakenNames(flagName: string, protections: readonly string[] = PROTECTION_FLAGS): string[] {
+  if (flagName.endsWith("-prefixes")) return [flagName, flagName.slice(0, -"es".length)];
   const stem = protections.includes(flagName) ? /^(.+)-file$/.exec(flagName)?.[1] : undefined;
   return stem === undefined ? [flagName] : [flagName, stem, `${stem}-path`];
 }
