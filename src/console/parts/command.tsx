@@ -50,8 +50,8 @@ export function keelson(): string {
   if (prefix) return prefix;
   const url = grpcUrl ||
     `${location.protocol}//${location.hostname}:${location.port || (location.protocol === "https:" ? 443 : 80)}`;
-  const isDefault = url === "http://localhost:2379" || url === "http://127.0.0.1:2379";
-  return `keelson${isDefault ? "" : ` --endpoints=${word(url)}`}${user ? ` --user=${word(user)}` : ""}`;
+  // Even the default endpoint is given, because the command would otherwise go to the user's current context.
+  return `keelson --endpoints=${word(url)}${user ? ` --user=${word(user)}` : ""}`;
 }
 
 /** Returns a `keelson watch` command. It runs what follows "--", so a key that looks like a flag goes into a variable. */
