@@ -53,7 +53,7 @@ export async function checkPlan(
   const { prefix, summary } = plan;
   if (plan.changeCount === 0) return { obstacles: [], doubts: [], warnings: [] };
   const layout = await Layout.read(cluster, prefix);
-  const prefixCheck = await PrefixCheck.in(cluster, prefix);
+  const prefixCheck = await (isPrefixDerived ? PrefixCheck.ofKeysIn(cluster, prefix) : PrefixCheck.in(cluster, prefix));
   const totals = new Totals(prefix, layout ?? new Layout(prefix));
   for await (const page of plan.spool.read()) {
     for (const change of page) {
@@ -61,10 +61,10 @@ export async function checkPlan(
       prefixCheck.add(change.key, { isDeleted: change.after === undefined, isCreated: change.before === undefined });
     }
   }
-  // An import may compute the prefix from its keys. The user has then not typed it, so the only check is whether it
-  // covers several tenants.
+  // The prefix may be computed from patterns or a file's keys. The user has then not typed it, so the only check is
+  // whether the changed keys belong to several tenants.
   const nameDoubt = isPrefixDerived
-    ? prefixCheck.tenantsDoubt()
+    ? prefixCheck.tenantsDoubt("The change")
     : renamedFrom !== undefined
     ? prefixCheck.renameDoubt(renamedFrom)
     : prefixCheck.doubt(summary.update + summary.delete === 0);

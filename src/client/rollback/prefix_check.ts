@@ -59,6 +59,13 @@ export class PrefixCheck {
     return check;
   }
 
+  /** Like `in`, for a prefix that selects no keys itself. Only the tenants of the recorded keys count. */
+  static async ofKeysIn(cluster: Cluster, prefix: Uint8Array): Promise<PrefixCheck> {
+    const check = await PrefixCheck.in(cluster, prefix);
+    check.#covered.clear();
+    return check;
+  }
+
   /** Records a key that the command changes or exports. */
   add(key: Uint8Array, { isDeleted = false, isCreated = false } = {}): void {
     const tenant = this.#layout?.tenantOf(key);
@@ -144,11 +151,10 @@ export class PrefixCheck {
   }
 
   /** Returns a warning if the prefix covers several tenants. */
-  tenantsDoubt(): string | undefined {
-    const text = keyText(this.#prefix);
+  tenantsDoubt(subject: string = `The prefix ${keyText(this.#prefix)}`): string | undefined {
     const { size } = this.#covered;
     if (this.#isTenant || size <= 1) return undefined;
-    return `The prefix ${text} covers ${size} tenants: ${namesText(this.#covered)}`;
+    return `${subject} covers ${size} tenants: ${namesText(this.#covered)}`;
   }
 
   /** Returns a warning or note for standard error if a new namespace's prefix looks wrong. Otherwise "". */

@@ -63,6 +63,24 @@ test("patterns restore a Terminating namespace, leave the others alone, and can 
   expect(await values()).toEqual(before);
 });
 
+test("only the tenants whose keys the patterns change count", async () => {
+  await run("namespace create t --prefix /t/ --each");
+  const keys = ["/t/a/k", "/t/b/k", "/t/c/k", "/shared/a/k"];
+  let revision = 0;
+  for (const key of keys) revision = await etcd.put(key, "old");
+  for (const key of keys) await etcd.put(key, "new");
+  const rollback = (other: string) =>
+    run(`rollback --pattern /t/a/ --pattern ${other} --to-revision ${revision} --yes`);
+  expect((await rollback("/t/b/")).error).toContain("The change covers 2 tenants: /t/a/, /t/b/.");
+  expect(await rollback("/shared/a/")).toMatchObject({ code: 0 });
+  expect(await Promise.all(keys.map(async (key) => (await etcd.get(key))?.text()))).toEqual([
+    "old",
+    "new",
+    "new",
+    "old",
+  ]);
+});
+
 test.each([
   ["--pattern /bad/*/", "selects every folder"],
   ["--pattern /bad/*//", "empty segment"],
