@@ -94,7 +94,8 @@ export async function run(
       await placeElsewhere(read);
       const [config, log] = [makeConfig(read), openEarlyLog("warn", read)];
       warnOfConfig({ settings: read, config }, environment, log);
-      warnOfSecurity(await securityProblem(config, { readsFiles: false }), log);
+      const problem = await securityProblem(config, { readsFiles: false });
+      if (problem !== undefined) throw new ConfigError(problem);
       print(1, text);
       return 0;
     }

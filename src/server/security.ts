@@ -54,11 +54,14 @@ export async function openSecurity(
 
 /** Returns why a start would refuse the TLS settings or their files, if it would. It generates no certificate. */
 export async function securityProblem(config: Config, { readsFiles = true } = {}): Promise<string | undefined> {
-  const planned = (options: PortSecurity, port: "client" | "peer"): PortSecurity =>
-    generatesCertificate(options) ? asSelfSigned(options, port, silentLogger) : options;
+  const planned = (options: PortSecurity, port: "client" | "peer"): PortSecurity => {
+    if (!generatesCertificate(options)) return options;
+    requireValidity(config.selfSignedCertValidity);
+    return asSelfSigned(options, port, silentLogger);
+  };
   try {
     const [client, peer] = [planned(config.clientSecurity, "client"), planned(config.peerSecurity, "peer")];
-    if (!readsFiles) requireCertificates(config, client, peer);
+    if (!readsFiles) checkSettings(config, client, peer);
     else for (const port of Object.values(await openPorts(config, client, peer, silentLogger))) port?.close();
     return undefined;
   } catch (error) {
@@ -74,15 +77,26 @@ async function openPorts(
   log: Logger,
   onRefused?: (refused: RefusedHandshake) => void,
 ): Promise<ServerSecurity> {
-  const clientUrls = clientUrlsOf(config);
-  const { listenMetricsUrls } = config;
-  requireCertificates(config, client, peer);
+  checkSettings(config, client, peer);
   return {
-    client: [...clientUrls, ...listenMetricsUrls].some(({ scheme }) => isSecureScheme(scheme))
-      ? await Security.open(client, log, "client", onRefused)
-      : undefined,
+    client: hasClientTls(config) ? await Security.open(client, log, "client", onRefused) : undefined,
     peer: await Security.open(peer, log, "peer", onRefused),
   };
+}
+
+function hasClientTls(config: Config): boolean {
+  return [...clientUrlsOf(config), ...config.listenMetricsUrls].some(({ scheme }) => isSecureScheme(scheme));
+}
+
+/** Makes the checks that need no file. */
+function checkSettings(config: Config, client: PortSecurity, peer: PortSecurity): void {
+  requireCertificates(config, client, peer);
+  if (hasClientTls(config)) Security.checkOptions(client);
+  Security.checkOptions(peer);
+}
+
+function requireValidity(years: number): void {
+  if (years === 0) throw new Error("selfSignedCertValidity is invalid,it should be greater than 0");
 }
 
 function requireCertificates(config: Config, client: PortSecurity, peer: PortSecurity): void {
@@ -178,7 +192,7 @@ async function withCertificate(
     if (options.isAuto) log.warn(`ignoring ${port} auto TLS since certs given`);
     return options;
   }
-  if (selfSignedCertValidity === 0) throw new Error("selfSignedCertValidity is invalid,it should be greater than 0");
+  requireValidity(selfSignedCertValidity);
   const hosts = urls.map(({ host }) => host);
   const { certificateFile, keyFile } = await ownCertificate(
     resolve(dataDir, CERTIFICATES_DIRECTORY_NAME, port),

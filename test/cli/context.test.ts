@@ -222,6 +222,9 @@ test("config --elsewhere checks a file whose machines and files are not here", (
   expect(valid.stdout).toContain("db1.invalid");
   expect(valid.stdout).not.toContain("# derived");
   const args = ["config", "--elsewhere", "--listen-peer-urls", "https://0.0.0.0:2380"];
-  expect(spawnSync(process.execPath, [process.argv[1], ...args], { encoding: "utf8" }).stderr).toContain("CertFile");
+  expect(spawnSync(process.execPath, [process.argv[1], ...args], { encoding: "utf8" })).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("CertFile"),
+  });
   expect(check("heartbeat-interval: 900\n")).toMatchObject({ status: 1, stderr: expect.stringContaining("election") });
 });

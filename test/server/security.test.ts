@@ -91,6 +91,16 @@ test("a peer certificate has an expiry only if a peer may verify it", async () =
   expect(await countOf([...SECURE, "--auto-tls"])).toBe(1);
 });
 
+test.each([
+  ["--peer-auto-tls", "must be provided for client url"],
+  ["--peer-auto-tls --cert-file=none", "must both be present"],
+  ["--auto-tls --peer-cert-file=none", "must both be present"],
+  ["--auto-tls --peer-cert-file=a --peer-key-file=b --peer-client-cert-file=c", "ClientKeyFile"],
+  ["--auto-tls --peer-auto-tls --self-signed-cert-validity=0", "selfSignedCertValidity"],
+])("a check without files refuses %s", async (flags, text) => {
+  expect(await securityProblem(configOf(...SECURE, ...flags.split(" ")), { readsFiles: false })).toContain(text);
+});
+
 test("a check finds the problem of each file for which a start is refused, and writes nothing", async () => {
   expect(await securityProblem(configOf(...SECURE, "--auto-tls", "--peer-auto-tls", "--peer-crl-file=ignored")))
     .toBeUndefined();

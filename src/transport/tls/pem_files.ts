@@ -38,6 +38,13 @@ interface KeyPairOptions extends PemOptions {
   readonly check?: (own: Certificate) => void;
 }
 
+/** Throws if only one of the paths is empty. */
+export function requirePair(certificatePath: string, keyPath: string): void {
+  if ((certificatePath === "") !== (keyPath === "")) {
+    throw new Error(`KeyFile and CertFile must both be present[key: ${keyPath}, cert: ${certificatePath}]`);
+  }
+}
+
 /** Returns undefined if both paths are empty. Throws if only one is, or if a file cannot be used. */
 export function watchKeyPair(
   certificatePath: string,
@@ -45,9 +52,7 @@ export function watchKeyPair(
   onBroken: OnBroken,
   { reading = STRICT, contents, check }: KeyPairOptions = {},
 ): WatchedFiles<KeyPair> | undefined {
-  if ((certificatePath === "") !== (keyPath === "")) {
-    throw new Error(`KeyFile and CertFile must both be present[key: ${keyPath}, cert: ${certificatePath}]`);
-  }
+  requirePair(certificatePath, keyPath);
   if (certificatePath === "") return undefined;
   const read = ([certificateFile, keyFile]: readonly Uint8Array[]): KeyPair => {
     const certificate = reading.chain(textOf(certificateFile));

@@ -27,6 +27,7 @@ import {
   type CaBundle,
   certificatesIn,
   type KeyPair,
+  requirePair,
   warningOfBroken,
   watchCaBundle,
   watchKeyPair,
@@ -125,6 +126,25 @@ export class Security {
   /** Cached server settings by certificate. The network layer detects changes by comparing object identity. */
   readonly #made = new WeakMap<KeyPair, MadeSettings>();
 
+  /** Throws if the options contradict each other. It opens no file. */
+  static checkOptions(options: SecurityOptions): void {
+    const { certificateFile, keyFile, clientCertificateFile, clientKeyFile, commonNames, hostNames } = options;
+    requirePair(certificateFile, keyFile);
+    if ((clientCertificateFile === "") !== (clientKeyFile === "")) {
+      throw new Error(
+        "ClientKeyFile and ClientCertFile must both be present or both absent: " +
+          `key: ${clientKeyFile}, cert: ${clientCertificateFile}]`,
+      );
+    }
+    if (commonNames.length > 0 && hostNames.length > 0) {
+      throw new Error(
+        `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${
+          quoted(hostNames)
+        })`,
+      );
+    }
+  }
+
   /** Like the constructor, but it also supports options with a secret. */
   static async open(
     options: SecurityOptions,
@@ -150,7 +170,8 @@ export class Security {
     assert((options.secret === undefined) === (derived === undefined), "a secret is opened by Security.open");
     this.#derived = derived;
     const { certificateFile, keyFile, clientCertificateFile, clientKeyFile, caFile, revocationFile } = options;
-    const { commonNames, hostNames, contents = {} } = options;
+    const { contents = {} } = options;
+    Security.checkOptions(options);
     this.options = options;
     this.#log = log;
     this.#endpoint = endpoint;
@@ -171,22 +192,9 @@ export class Security {
       );
     };
     this.#server = watchKeyPair(certificateFile, keyFile, onBroken, { reading, contents: contents.server, check });
-    if ((clientCertificateFile === "") !== (clientKeyFile === "")) {
-      throw new Error(
-        "ClientKeyFile and ClientCertFile must both be present or both absent: " +
-          `key: ${clientKeyFile}, cert: ${clientCertificateFile}]`,
-      );
-    }
     this.#client =
       watchKeyPair(clientCertificateFile, clientKeyFile, onBroken, { reading, contents: contents.client }) ??
         this.#server;
-    if (commonNames.length > 0 && hostNames.length > 0) {
-      throw new Error(
-        `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${
-          quoted(hostNames)
-        })`,
-      );
-    }
     this.#caBundle = watchCaBundle(caFile, onBroken, { reading, contents: contents.caBundle });
     if (revocationFile !== "") {
       const earlier = { contents: contents.revoked };
