@@ -4,6 +4,7 @@
  */
 
 import { isEtcdText } from "../base/errors/texts.ts";
+import { type Privilege, PRIVILEGE_ROLES } from "../base/privileges.ts";
 import { goName } from "../base/text/go_syntax.ts";
 import type { EtcdError } from "../client/mod.ts";
 import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
@@ -11,7 +12,13 @@ import { diagnose } from "./diagnosis.ts";
 import { explanationOf } from "./remedies/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
-export async function errorText(error: EtcdError, settings: ClientSettings): Promise<string> {
+export async function errorText(error: EtcdError, settings: ClientSettings, privilege?: Privilege): Promise<string> {
+  if (privilege !== undefined && error.reason === "PERMISSION_DENIED") {
+    const role = PRIVILEGE_ROLES[privilege];
+    const remedy = `This needs the role ${role}, or root: root creates it with \`role add ${role}\`,\n` +
+      `and grants it with \`user grant-role NAME ${role}\`.`;
+    return adviceText([{ text: firstLine(error), remedy }]);
+  }
   return adviceText(await problemsOf(error, settings));
 }
 

@@ -4,7 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { timeoutSignal } from "../io/system/clock/mod.ts";
 import { type Caller, type CallOptions, EtcdError } from "../client/mod.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
-import { type Init, Maintenance, type Method } from "../client/messages/mod.ts";
+import type { Privilege } from "../base/privileges.ts";
+import { type Init, KV, Maintenance, type Method, Namespaces } from "../client/messages/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../terminal/command_line/mod.ts";
 import { type Display, displayOf, type Kind, type Responses } from "../terminal/output/mod.ts";
 import { explain, withFirstLine } from "./explain.ts";
@@ -15,6 +16,12 @@ import { type ClientSettings, readSettings } from "./settings.ts";
 const ELECTION_MS_MAX = 3000;
 /** Milliseconds without a connection after which a terminal is told what the command waits for. */
 const SILENT_WAIT_MS_MAX = 1000;
+
+/** The unary RPCs, by path, that a role other than root permits by its name. */
+const PRIVILEGES: ReadonlyMap<string, Privilege> = new Map([
+  [KV.compact.path, "compactor"],
+  [Namespaces.list.path, "monitor"],
+]);
 
 export interface SessionCallOptions extends CallOptions {
   /**
@@ -51,7 +58,8 @@ export class Session {
     options: SessionCallOptions = this.deadline(),
     code: number = ExitCode.ERROR,
   ): Promise<Response> {
-    return await this.checked(this.#announced(this.#call(method, request, options)), code);
+    const response = this.#announced(this.#call(method, request, options));
+    return await this.checked(response, code, undefined, PRIVILEGES.get(method.path));
   }
 
   /** Authenticates now, if the client needs to log in. Throws a CommandError if that fails. */
@@ -94,13 +102,18 @@ export class Session {
     return { signal: timeoutSignal(this.settings.commandTimeoutMs), waitsForReady: true };
   }
 
-  /** Turns an EtcdError into a CommandError with `code`. */
-  async checked<Result>(action: Promise<Result>, code: number = ExitCode.ERROR, what?: string): Promise<Result> {
+  /** Turns an EtcdError into a CommandError with `code`. See `explain` for `privilege`. */
+  async checked<Result>(
+    action: Promise<Result>,
+    code: number = ExitCode.ERROR,
+    what?: string,
+    privilege?: Privilege,
+  ): Promise<Result> {
     try {
       return await action;
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      const text = await explain(error, this.settings);
+      const text = await explain(error, this.settings, privilege);
       const message = what === undefined ? text : withFirstLine(text, (first) => `${what} (${first})`);
       throw new CommandError(code, message, { cause: error });
     }

@@ -56,6 +56,16 @@ test.each([
   expect((await ctl(`${line} --user ${user}:word`)).error).toContain("permission denied");
 });
 
+test.each([
+  ["top --once", "keelson:monitor"],
+  ["namespace list", "keelson:monitor"],
+  ["compaction 2", "keelson:compactor"],
+])("a denied %s names the role %s", async (line, role) => {
+  const { error } = await ctl(`${line} --user other:word`);
+  expect(error).toContain(`user grant-role NAME ${role}`);
+  expect(error).not.toContain("grant-permission");
+});
+
 test("a compactor compacts until it loses the role", async () => {
   expect((await ctl("compaction 2 --user compactor:word")).code).toBe(0);
   await ctl("user revoke-role compactor keelson:compactor --user root:word");

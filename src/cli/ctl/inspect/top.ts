@@ -10,6 +10,7 @@ import {
   badArguments,
   CommandError,
   type Console,
+  ExitCode,
   failed,
   Interruption,
   type Invocation,
@@ -30,7 +31,7 @@ export async function top(invocation: Invocation): Promise<void> {
   if (limit < 1n || limit > ROWS_MAX) throw badArguments(`--limit must be between 1 and ${ROWS_MAX}`);
   const session = await openListing(invocation);
   const keelson = new KeelsonEndpoints(session, "its metrics count the calls of all clients together");
-  const first = await session.checked(keelson.call((one) => measure(one, limit)));
+  const first = await session.checked(keelson.call((one) => measure(one, limit)), ExitCode.ERROR, undefined, "monitor");
   if (session.display.format === "json") console.out(`${harmlessJson(jsonOf(first))}\n`);
   else if (!console.isOutputTerminal || flags.boolean("once")) console.out(screenOf(first));
   else await follow(keelson, console, limit, first);
@@ -56,7 +57,9 @@ async function follow(keelson: KeelsonEndpoints, console: Console, limit: bigint
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError || error instanceof CommandError)) throw error;
-        const problem = error instanceof EtcdError ? await explain(error, keelson.session.settings) : error.message;
+        const problem = error instanceof EtcdError
+          ? await explain(error, keelson.session.settings, "monitor")
+          : error.message;
         console.out(inPlace(`No figures: ${problem}\n`));
         await pause(RETRY_MS, signal);
       }
