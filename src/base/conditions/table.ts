@@ -696,6 +696,11 @@ export const DOCTOR_ROWS = {
     "reaches back only {ageMs}, and the key {key} takes {percent} % of it, so a rollback needs a backup",
     "`top` shows who writes it. Write that key less often or with a smaller value, or give the history more space",
   ],
+  HISTORY_UNCHECKED: [
+    "warning",
+    "reaches back only {ageMs}, and was not checked for a key that displaces the others",
+    "run `doctor` as root, with a longer --command-timeout if the store is large. `top` shows the busiest keys",
+  ],
   RETENTION_PARTIAL: [
     "warning",
     "is compacted only by the leader's retention, and there is none on {members}",

@@ -7,7 +7,7 @@ import type { Finding } from "../../cluster/membership/mod.ts";
 import { backupText, type Survey } from "../overview/mod.ts";
 import { metricOf, samplesOf, STAGE_SECONDS, sumOf } from "./measure.ts";
 import { keelsonsOf } from "./overview.ts";
-import type { RetainedHistory } from "./retained_history.ts";
+import { type RetainedHistory, SHORT_HISTORY_MS } from "./retained_history.ts";
 
 /** From this load on, calls begin to queue for the main thread. */
 const BUSY_PERCENT = 70;
@@ -17,6 +17,12 @@ const STARVED_BUSY_PERCENT = 10;
 /** A key is hot if its old revisions take this share of a short history, and at least this many bytes. */
 const HOT_KEY_PERCENT = 50;
 const HOT_KEY_SIZE_MIN = 256 * 1024;
+/**
+ * A member that stores less than this share of its quota, and less than this size, has no reason to compact for space.
+ * Its history is then short by an operator's choice.
+ */
+const CROWDED_QUOTA_RATIO = 1 / 4;
+const CROWDED_SIZE = 64 * 1024 * 1024;
 const RETENTION = "keelson_retention_auto_compaction";
 const FRONT_SECONDS = "keelson_front_cpu_seconds_total";
 const WAIT_SECONDS = "keelson_main_thread_wait_seconds_total";
@@ -75,17 +81,26 @@ export function compactionCondition(
 
 /** `compaction` is the result of `compactionCondition`. Where only clients compact, they have chosen the history's length. */
 export function hotKeyCondition(
-  { historyAgeMs }: Survey,
+  { historyAgeMs = Infinity }: Survey,
+  pages: readonly string[],
   compaction: Condition | undefined,
   { shortHistory }: RetainedHistory,
 ): Condition | undefined {
-  const largest = shortHistory?.uses[0];
-  if (compaction?.code !== "COMPACTED_BY_MEMBERS" || historyAgeMs === undefined) return undefined;
-  if (largest === undefined || largest.history_size < HOT_KEY_SIZE_MIN) return undefined;
-  const percent = Number(100n * largest.history_size / shortHistory!.total!.history_size);
-  if (percent < HOT_KEY_PERCENT) return undefined;
+  if (compaction?.code !== "COMPACTED_BY_MEMBERS" || historyAgeMs >= SHORT_HISTORY_MS) return undefined;
+  if (!pages.some(isCrowded)) return undefined;
   const ageMs = Math.ceil(historyAgeMs / 1000) * 1000;
+  if (shortHistory === undefined) return condition("HISTORY_UNCHECKED", { ageMs });
+  const largest = shortHistory.uses.at(0);
+  if (largest === undefined || largest.history_size < HOT_KEY_SIZE_MIN) return undefined;
+  const percent = Number(100n * largest.history_size / shortHistory.total!.history_size);
+  if (percent < HOT_KEY_PERCENT) return undefined;
   return condition("HISTORY_CUT_SHORT", { ageMs, key: keyText(largest.name), percent });
+}
+
+function isCrowded(page: string): boolean {
+  const quota = metricOf(page, "etcd_server_quota_backend_bytes");
+  const used = metricOf(page, "keelson_quota_used_bytes");
+  return used >= CROWDED_SIZE || (quota > 0 && used >= quota * CROWDED_QUOTA_RATIO);
 }
 
 /** A short history alone does not pass, since one manual compaction leaves it too. */

@@ -91,7 +91,7 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     ...about("cluster", [isServing && !hasConflict && verdict]),
     ...findings,
     ...about("backup", [backupCondition(whole, findings)]),
-    ...about("history", [compaction, hotKeyCondition(whole, compaction, history)]),
+    ...about("history", [hotKeyCondition(whole, pages, compaction, history) ?? compaction]),
     ...whole.members.flatMap(({ name, conditions }, i) =>
       about(name, [
         ...conditions.filter(({ code }) => code === "SETTING_NOTED").map((one) => ({

@@ -10,7 +10,7 @@ import { askAny, keelsonsOf } from "./overview.ts";
 /** If the oldest revision is older than this, nothing compacts as often as kube-apiserver does. */
 const HISTORY_AGE_MS_MAX = 3_600_000;
 /** A history that is shorter than this ends before an operator has noticed a mistake. */
-const SHORT_HISTORY_MS = 60_000;
+export const SHORT_HISTORY_MS = 60_000;
 
 /** A revision is undefined if it could not be read, for example for lack of a permission. */
 export interface RetainedHistory {
@@ -20,7 +20,10 @@ export interface RetainedHistory {
   readonly agedRevision?: number;
   /** The revision at which Kubernetes' compactor last wrote its key; 0 if there is no such key. */
   readonly compactorRevision?: number;
-  /** The key that takes the most space, and the total. It is read only if the history is short, since that takes a scan. */
+  /**
+   * The key that takes the most space, and the total. It is read only if the history is short, since that takes a scan,
+   * and only for root, since the scan counts only the keys that the caller may read.
+   */
   readonly shortHistory?: Pick<SpaceResponse, "uses" | "total">;
 }
 
@@ -37,6 +40,7 @@ export async function readRetainedHistory(survey: Survey, settings: ClientSettin
       return Number(kvs[0]?.mod_revision ?? 0n);
     }),
     askAny(isShort ? members : [], settings, async (caller, signal) => {
+      if (!(await caller.call(Inspect.whoAmI, {}, { signal })).is_admin) return undefined;
       const request = { delimiter: flatDelimiter(), limit: 1n };
       return (await Array.fromAsync(caller.stream(Inspect.space, request, { signal }))).at(-1);
     }),

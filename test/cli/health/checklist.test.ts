@@ -185,6 +185,21 @@ test.each(
 )("with %s, doctor judges a key with %d of a short history's %d bytes", (code, size, total, text) => {
   const uses = [{ name: utf8("hot"), history_size: BigInt(size) }];
   const shortHistory = { uses, total: { history_size: BigInt(total) } } as never;
-  const found = hotKeyCondition(surveyOf(THREE, { historyAgeMs: 7500 }), conditionOf(code), { shortHistory });
+  const found = hotKeyCondition(surveyOf(THREE, { historyAgeMs: 7500 }), [pageWithUsed(1e7)], conditionOf(code), {
+    shortHistory,
+  });
   expect(found?.text.split(", so")[0]).toBe(text as string);
 });
+
+function pageWithUsed(size: number): string {
+  return `\netcd_server_quota_backend_bytes 16000000\nkeelson_quota_used_bytes ${size}\n`;
+}
+
+test.each([[7500, 1e7, "HISTORY_UNCHECKED"], [7500, 1e6, undefined], [60_000, 1e7, undefined]])(
+  "an unread history of %d ms in a store of %d bytes gives %s",
+  (historyAgeMs, size, code) => {
+    const compaction = conditionOf("COMPACTED_BY_MEMBERS");
+    const found = hotKeyCondition(surveyOf(THREE, { historyAgeMs }), [pageWithUsed(size)], compaction, {});
+    expect<string | undefined>(found?.code).toBe(code);
+  },
+);

@@ -1,6 +1,10 @@
 /** What the roles keelson:monitor and keelson:compactor let an operator's commands do, and what they do not. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { readRetainedHistory } from "../../../src/cli/health/retained_history.ts";
+import { survey } from "../../../src/cli/overview/mod.ts";
+import { CLIENT_FLAGS, readSettings } from "../../../src/connection/mod.ts";
+import { FlagValues, parseFlags } from "../../../src/terminal/command_line/mod.ts";
 import { startServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
 
@@ -65,6 +69,17 @@ test.each([
   expect(error).toContain(`user grant-role NAME ${role}`);
   expect(error).not.toContain("grant-permission");
 });
+
+test.each([["root", true], ["monitor", false], ["other", false]])(
+  "for %s, doctor measures a key's share of the history: %p",
+  async (user, isMeasured) => {
+    const flags = new FlagValues(CLIENT_FLAGS);
+    parseFlags(["--endpoints", server.url, "--user", `${user}:word`, "--command-timeout", "2m"], flags);
+    const settings = await readSettings(flags, { environment: {} } as never);
+    const { shortHistory } = await readRetainedHistory({ ...await survey(settings), historyAgeMs: 1 }, settings);
+    expect(shortHistory !== undefined).toBe(isMeasured);
+  },
+);
 
 test("a compactor compacts until it loses the role", async () => {
   expect((await ctl("compaction 2 --user compactor:word")).code).toBe(0);
