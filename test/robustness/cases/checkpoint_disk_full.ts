@@ -10,6 +10,7 @@ import type { Server } from "../server.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { PREALLOCATION_MARK_NAME } from "../../../src/storage/wal/mod.ts";
 
 /** Two WAL segments are allocated from the start. The rest is for the database. */
 const DISK_SIZE = 170 << 20;
@@ -46,7 +47,8 @@ export const checkpointDiskFull: Case = {
     check((await fetch(`${server.url}/health`)).status === 503, "/health says nothing");
     await deleteAndCompact(client, ledger, "key-9");
     await verify(client, ledger);
-    const leftovers = await disk.run(["find", join(server.dataDirectory, "member", "snap"), "-name", "tmp*"]);
+    const snap = join(server.dataDirectory, "member", "snap");
+    const leftovers = await disk.run(["find", snap, "-name", "tmp*", "!", "-name", PREALLOCATION_MARK_NAME]);
     check(leftovers === "", `a temporary file takes the room that there is: ${leftovers}`);
     const before = await client.call(Maintenance.method.hashKV, {});
     client.close();
