@@ -35,3 +35,11 @@ function canonical(host: string): string {
 export function hostAndPort(host: string, port: number | string): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
+
+/** Returns the IP address in a connection's remote address, without port and brackets. A Unix socket's "@" stays. */
+export function remoteHost(remoteAddress: string): string {
+  if (!remoteAddress.startsWith("[")) return remoteAddress.split(":", 1)[0];
+  const address = remoteAddress.slice(1, remoteAddress.indexOf("]"));
+  // "::ffff:192.0.2.1" is an IPv4 client of a dual-stack socket.
+  return address.includes(".") ? address.slice(address.lastIndexOf(":") + 1) : address;
+}

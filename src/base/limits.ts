@@ -51,3 +51,6 @@ export const REVISION_MAX = 2 ** 53 - 2 ** 32;
 export const FRONT_THREAD_SIZE = 128e6;
 /** The bytes of memory that the thread of a stage takes under load, with its rings and buffers. */
 export const STAGE_THREAD_SIZE = 48e6;
+
+/** How long a front thread may take to list its connections. */
+export const CENSUS_MS_MAX = 2000;

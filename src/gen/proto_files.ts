@@ -1442,6 +1442,12 @@ service Inspect {
     };
     option (keelson.options.v1.gateway) = {};
   }
+  // Lists the client connections of all members, and those that they have refused recently. It needs the role
+  // keelson:monitor, or root.
+  rpc Clients(ClientsRequest) returns (ClientsResponse) {
+    option (keelson.options.v1.client) = {repeatable: true};
+    option (keelson.options.v1.gateway) = {};
+  }
   // Returns a member's metrics for the last hour or day, as time series.
   rpc Series(SeriesRequest) returns (SeriesResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
@@ -2000,6 +2006,70 @@ message Load {
   double events = 7;
   // The reads and writes that failed with an error.
   double refusals = 8;
+}
+
+message ClientsRequest {
+  // If set, lists only the connections of this user or IP address. A refusal matches by its certificate's name.
+  string filter = 1;
+}
+
+message ClientsResponse {
+  // The members that have responded, sorted by name.
+  repeated MemberClients members = 1;
+  // The names of the other members, which are down, or run etcd or a release without this method.
+  repeated string unheard_members = 2;
+}
+
+// The clients of one member.
+message MemberClients {
+  // The member's name.
+  string member = 1;
+  // At most 1000 groups, the largest first.
+  repeated ConnectionGroup groups = 2;
+  // The number of connections that match the filter, including those for which \`groups\` has no space.
+  uint32 connection_count = 3;
+  // Whether one of the member's threads did not respond, so that its connections are missing.
+  bool is_partial = 4;
+  // The refusals of the last hour, newest first, and at most 100.
+  repeated RefusedConnections refusals = 5;
+}
+
+// The open connections that agree in all of these fields.
+message ConnectionGroup {
+  // The user of the connection's latest call, apart from lease renewals and health checks. Empty if there is none.
+  string user = 1;
+  // Whether several users share the connection, as behind a proxy. \`user\` is then empty.
+  bool is_shared = 2;
+  // The client's IP address, or "@" on a Unix socket.
+  string address = 3;
+  // "HTTP/2", which gRPC uses, or "HTTP/1.1".
+  string protocol = 4;
+  bool is_tls = 5;
+  // Unset if the client presented none.
+  ClientCertificate certificate = 6;
+  uint32 count = 7;
+}
+
+// The connections from one address that were refused with the same certificate or, without one, for the same reason.
+message RefusedConnections {
+  string address = 1;
+  // A description for display, such as the error of the TLS handshake.
+  string reason = 2;
+  // Unset if the client presented none. It is not verified, so its fields prove nothing.
+  ClientCertificate certificate = 3;
+  uint32 count = 4;
+  // The time of the latest refusal.
+  int64 time_ms = 5;
+}
+
+message ClientCertificate {
+  // The subject's common name.
+  string name = 1;
+  // The serial number in hexadecimal.
+  string serial = 2;
+  // The common name of the CA that issued it.
+  string ca = 3;
+  int64 expiry_ms = 4;
 }
 
 message SeriesRequest {

@@ -5,6 +5,8 @@
  * of the running program can be read here. None of those closures is called before all subsystems exist.
  */
 
+import { create } from "@bufbuild/protobuf";
+import { type MemberClients, MemberClientsSchema } from "../gen/keelson/v1/inspect_pb.ts";
 import type { Applier } from "../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import { AlarmType } from "../state/keyspace/mod.ts";
@@ -45,6 +47,7 @@ export interface Subsystems {
   readonly serving: FacadeSubsystem;
   readonly metrics: MemberMetrics;
   readonly load: LoadMeter;
+  readonly clients: (filter: string) => Promise<MemberClients>;
   readonly loop: Loop;
   readonly disk: DiskHealth;
 }
@@ -145,6 +148,7 @@ export function assemble(
     revisionAt: (ms) => serving.revisionAt(ms),
     series: (isDay) => metrics.series(isDay),
     load: () => load.measure(),
+    clients: (filter) => clients(filter),
     capacity: (report) => capacity.peers.respond(report),
     tokens: (request) => tokens.respond(request),
     makeSpace: () => database.space.reclaim(),
@@ -204,6 +208,8 @@ export function assemble(
 
   const conditions = () => conditionsOf({ common, database, space, integrity, serving, disk });
   const load: LoadMeter = new LoadMeter(options.clock);
+  const clients = async (filter: string): Promise<MemberClients> =>
+    create(MemberClientsSchema, await options.clients?.(filter));
   const metrics: MemberMetrics = new MemberMetrics({
     ...common,
     conditions,
@@ -304,6 +310,7 @@ export function assemble(
     serving,
     metrics,
     load,
+    clients,
     loop,
     disk,
   };

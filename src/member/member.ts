@@ -4,6 +4,7 @@ import { Applier } from "../state/apply/mod.ts";
 import type { Histogram } from "../base/histogram.ts";
 import type { WireWriter } from "../base/varint.ts";
 import {
+  type MemberClients,
   type MemberState,
   MemberStateSchema,
   type RevisionAtResponse,
@@ -274,6 +275,11 @@ export class Member implements MemberDatabase {
   /** Measures which clients and keys load a member. */
   loadOf(id: bigint): Promise<TopResponse | undefined> {
     return id === this.id ? this.#parts.load.measure() : this.#parts.cluster.peerClient.load(id, LOAD_WINDOW_MS);
+  }
+
+  /** Lists a member's clients. See keelson.v1.ClientsRequest for `filter`. */
+  clientsOf(id: bigint, filter: string): Promise<MemberClients | undefined> {
+    return id === this.id ? this.#parts.clients(filter) : this.#parts.cluster.peerClient.clients(id, filter);
   }
 
   /** Writes the header of a response that is not about the keyspace, as field 1: it has no revision. */

@@ -29,6 +29,7 @@
 export {
   type AccessOptions,
   type BackupMetrics,
+  type ClientsReport,
   type ClusterOrigin,
   type CompactionRetention,
   type CorruptionOptions,

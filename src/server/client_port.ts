@@ -15,9 +15,12 @@ import {
   type Outage,
 } from "../http/mod.ts";
 import type { Logger } from "../io/log.ts";
-import { CAN_PASS_CONNECTIONS, descriptorLimit, systemEntropy, systemNetwork } from "../io/system/mod.ts";
+import { CAN_PASS_CONNECTIONS, descriptorLimit, systemClock, systemEntropy, systemNetwork } from "../io/system/mod.ts";
+import type { ClientsReport } from "../member/mod.ts";
 import { Budget } from "../transport/admission/mod.ts";
 import { type CertificateUse, namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
+import type { RecentRefusals } from "./clients/refusals.ts";
+import { clientsReport } from "./clients/report.ts";
 import { consoleFiles } from "./console_page.ts";
 import { connectionsFor } from "./descriptors.ts";
 import { autoFrontCount } from "./thread_counts.ts";
@@ -28,8 +31,10 @@ export class ClientPort {
   readonly fronts: Fronts;
   readonly #server: ClientServer;
   readonly #security: Security | undefined;
+  readonly #refusals: RecentRefusals;
 
-  private constructor(server: ClientServer, fronts: Fronts, security: Security | undefined) {
+  private constructor(server: ClientServer, fronts: Fronts, security: Security | undefined, refusals: RecentRefusals) {
+    this.#refusals = refusals;
     this.#server = server;
     this.fronts = fronts;
     this.#security = security;
@@ -40,7 +45,8 @@ export class ClientPort {
     config: Config,
     security: Security | undefined,
     log: Logger,
-    onHandshakeRefused: ((refused: RefusedHandshake) => void) | undefined,
+    onHandshakeRefused: (refused: RefusedHandshake) => void,
+    refusals: RecentRefusals,
   ): Promise<ClientPort> {
     const countMax = frontCountOf(config, log);
     const settings = withinDescriptors(config.budget, connectionsFor(descriptorLimit(), countMax), log);
@@ -66,10 +72,13 @@ export class ClientPort {
         security,
         namesUser,
         budget,
-        onConnectionRefused: (remoteAddress) => tellConnectionRefused(budget, remoteAddress, log),
+        onConnectionRefused(remoteAddress) {
+          refusals.note(remoteAddress, "too many connections");
+          tellConnectionRefused(budget, remoteAddress, log);
+        },
         passOn: (listener, detach) => fronts.tryTake(listener, detach),
       });
-      return new ClientPort(server, fronts, security);
+      return new ClientPort(server, fronts, security, refusals);
     } catch (error) {
       await fronts.stop(0);
       await fronts.terminate();
@@ -88,6 +97,12 @@ export class ClientPort {
   /** The expiring certificates of the clients of all threads. */
   get certificates(): CertificateUse[] {
     return [...this.#security?.clientCertificates.expiring(Date.now()) ?? [], ...this.fronts.certificates];
+  }
+
+  /** Lists the connections of all threads and the recent refusals. See keelson.v1.ClientsRequest for `filter`. */
+  async clients(filter: string): Promise<ClientsReport> {
+    const censuses = [...this.fronts.censuses(filter), this.#server.connections.census(filter, systemClock)];
+    return clientsReport(await Promise.all(censuses), this.#refusals.list(filter));
   }
 
   start(options: ClientServerOptions): void {

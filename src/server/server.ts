@@ -53,6 +53,7 @@ import { BackupLookout, type BackupSupervisor, startBackup } from "./backup/mod.
 import { type BackupSettings, chooseValueCacheSize, type Config, type LiveConfig } from "../config/mod.ts";
 import { consoleFiles, consoleSetting } from "./console_page.ts";
 import { ClientPort } from "./client_port.ts";
+import { RecentRefusals } from "./clients/refusals.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
 import { startClusterCheck, startPromotion } from "./join/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
@@ -62,7 +63,7 @@ import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum, doubtCondition, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
 import { expiriesOf, openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
-import type { Security } from "../transport/tls/mod.ts";
+import type { RefusedHandshake, Security } from "../transport/tls/mod.ts";
 import { withSharedPorts } from "./networks.ts";
 import { hasStages } from "./thread_counts.ts";
 import { Stages } from "./stages/mod.ts";
@@ -103,7 +104,11 @@ export async function startServer(
     environment: process.env,
     audit: audit && auditOwnChanges(audit),
   });
-  const onHandshakeRefused = audit && auditHandshake.bind(undefined, audit);
+  const refusals = new RecentRefusals(systemClock);
+  const onHandshakeRefused = (refused: RefusedHandshake): void => {
+    if (refused.endpoint === "client") refusals.note(refused.remoteAddress, refused.error, refused.certificate);
+    if (audit !== undefined) auditHandshake(audit, refused);
+  };
   const security = await openSecurity(config, log, onHandshakeRefused);
   const tracing = await startTracing(config, log);
   const writeAudit = () => audit?.writeNow();
@@ -145,7 +150,7 @@ export async function startServer(
   };
   tasks.onStop(() => pilot?.stop());
   try {
-    front = await ClientPort.open(config, security.client, log, onHandshakeRefused);
+    front = await ClientPort.open(config, security.client, log, onHandshakeRefused, refusals);
     monitoring = await OperationsServer.open({
       network: config.socketReusePort ? withSharedPorts(systemNetwork) : systemNetwork,
       urls: config.listenMetricsUrls,
@@ -221,6 +226,7 @@ export async function startServer(
           ...config.doubts.map((doubt) => doubtCondition(doubt, systemClock.monotonicMs() - startMs)),
         ];
       },
+      clients: (filter) => front!.clients(filter),
       live,
       security: security.peer,
       log,
@@ -322,6 +328,7 @@ interface MemberStart {
   readonly stages: Stages | undefined;
   readonly threadsSize: () => number;
   readonly statistics: () => ProcessStatistics;
+  readonly clients: ClientPort["clients"];
   readonly conditions: () => Condition[];
   readonly onFatal: (reason: Error) => void;
   readonly onWait: (reasons: readonly Condition[]) => void;
@@ -358,6 +365,7 @@ async function startMember(start: MemberStart): Promise<Member> {
     walDirectory: config.isWalDirDedicated ? config.walDir : "",
     peerUrls: config.initialAdvertisePeerUrls.map((url) => url.text),
     clientUrls: config.advertiseClientUrls.map((url) => url.text),
+    clients: start.clients,
     clusterToken: piloted?.clusterToken ?? config.initialClusterToken,
     transport,
     origin: async () => {

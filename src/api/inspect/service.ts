@@ -5,6 +5,7 @@ import type { AuditSubject } from "../declaration.ts";
 import { fromMember } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
+import { askAll } from "./all_members.ts";
 import type { ClusterEvents } from "./events.ts";
 import { history, listFolder, listLeases } from "./keys.ts";
 import { search, space } from "./long.ts";
@@ -79,6 +80,14 @@ export const inspectService = implement(Inspect, setUp, {
     handle: (_, { slowCalls, call, caller }) => slowCalls.follow(call, caller),
   },
   top: { ...LOCAL_READ, access: "monitor", handle: top },
+  clients: {
+    ...LOCAL_READ,
+    access: "monitor",
+    async handle({ filter }, { member }) {
+      const { heard, unheardMembers } = await askAll(member.members, (id) => member.clientsOf(id, filter));
+      return { members: heard.map(({ name, report }) => ({ ...report, member: name })), unheardMembers };
+    },
+  },
   series: {
     ...LOCAL_READ,
     access: "user",

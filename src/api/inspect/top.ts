@@ -1,7 +1,6 @@
 /** keelson.v1.Inspect/Top: sums the loads that the members measure, and chooses the rows that explain them. */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { nameOf } from "../../cluster/membership/mod.ts";
 import {
   type Load,
   LoadKind,
@@ -25,6 +24,7 @@ import {
   subjectOf,
 } from "../../member/mod.ts";
 import type { ResponseStream } from "../implementation.ts";
+import { askAll } from "./all_members.ts";
 
 const ROWS_DEFAULT = 10;
 const ROWS_MAX = 100;
@@ -45,10 +45,9 @@ export async function* top(
   call.sendHeaders();
   while (!call.isClosed) {
     const { members } = member;
-    const reports = await Promise.all(members.map(({ id }) => member.loadOf(id)));
-    const unheardMembers = members.filter((_, i) => reports[i] === undefined).map(nameOf).sort();
+    const { heard, unheardMembers } = await askAll(members, (id) => member.loadOf(id));
     yield {
-      ...topOf(reports.filter((one) => one !== undefined), rowCount),
+      ...topOf(heard.map(({ report }) => report), rowCount),
       memberCount: members.length,
       unheardMembers,
     };

@@ -30,6 +30,7 @@ import { EarlyConnections } from "./early_connections.ts";
 import { type AppOf, createHttp1Server, http2Handler } from "./engines.ts";
 import { type Acceptor, isFromCommand, type Listener, type ListenerSecurity, type ListenUrl } from "./listener.ts";
 import { openListeners } from "./listeners.ts";
+import { OpenConnections } from "./open_connections.ts";
 import { UnusedCertificates } from "./unused_certificates.ts";
 
 /**
@@ -110,6 +111,7 @@ export function logProblems(budget: Budget, log: Logger): void {
 export class ClientServer {
   /** The clients' budget for memory, connections and calls, which all transports share. */
   readonly budget: Budget;
+  readonly connections: OpenConnections = new OpenConnections();
   readonly #early: EarlyConnections;
   readonly #stop = new AbortController();
   readonly #certificates: UnusedCertificates;
@@ -207,6 +209,7 @@ export class ClientServer {
         if (version === "http2" && stream.security === undefined && turnsAway(head)) return stream.destroy();
         const share = budget.share(stream.remoteAddress);
         if (isTurningAway() && !turnsAway(head)) admitted.add(share);
+        this.connections.add(share, stream, version);
         certificates.note(share, stream.security?.certificates[0]);
         engines[version].serve(adopt(stream, share), head, share);
         arrivals.noteBegun(share.time, options.afterCoreTurn?.bind(undefined, share));

@@ -25,6 +25,7 @@ export interface ClusterLinks
       | "state"
       | "series"
       | "load"
+      | "clients"
       | "revisionAt"
       | "capacity"
       | "tokens"

@@ -5,10 +5,14 @@
  */
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
+import { CENSUS_MS_MAX } from "../../base/limits.ts";
 import { attempt } from "../../base/errors/attempt.ts";
 import { parseObject } from "../../base/text/json_text.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import {
+  ClientsRequestSchema,
+  type MemberClients,
+  MemberClientsSchema,
   MemberStateSchema,
   RevisionAtRequestSchema,
   type RevisionAtResponse,
@@ -205,6 +209,12 @@ export class PeerClient {
   /** Asks a member to measure the load of its clients, which takes it `windowMs`. */
   async load(to: bigint, windowMs: number): Promise<TopResponse | undefined> {
     return read(TopResponseSchema, await this.#ask(to, ENDPOINTS.load, windowMs + PEER_STATE_MS_MAX));
+  }
+
+  /** Asks a member for its clients. It may first have to wait for one of its threads. */
+  async clients(to: bigint, filter: string): Promise<MemberClients | undefined> {
+    const body = toBinary(ClientsRequestSchema, create(ClientsRequestSchema, { filter }));
+    return read(MemberClientsSchema, await this.#ask(to, ENDPOINTS.clients, CENSUS_MS_MAX + PEER_STATE_MS_MAX, body));
   }
 
   /** Asks a member for the revisions that it has recorded around a time in milliseconds since 1970. */

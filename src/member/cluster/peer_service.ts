@@ -17,6 +17,9 @@ import { ETCD_VERSION } from "../../base/version.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../gen/leasepb/lease_pb.ts";
 import {
+  ClientsRequestSchema,
+  type MemberClients,
+  MemberClientsSchema,
   MemberStateSchema,
   RevisionAtRequestSchema,
   type RevisionAtResponse,
@@ -93,6 +96,7 @@ export interface PeerServiceParts
   readonly state: () => MessageShape<typeof MemberStateSchema>;
   readonly series: (isDay: boolean) => MessageInitShape<typeof SeriesResponseSchema>;
   readonly load: () => Promise<TopResponse>;
+  readonly clients: (filter: string) => Promise<MemberClients>;
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   /** Takes a peer's report of its capacity, and returns this member's. */
   readonly capacity: (report: Uint8Array) => Uint8Array;
@@ -142,6 +146,7 @@ export class PeerService {
       state: () => protobufResponse(MemberStateSchema, this.#parts.state()),
       series: ({ path }) => protobufResponse(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY))),
       load: async () => protobufResponse(TopResponseSchema, await parts.load()),
+      clients: (request) => this.#clients(request),
       revisionAt: (request) => this.#revisionAt(request),
       capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),
       tokens: (request) => this.#tokens(request),
@@ -161,6 +166,12 @@ export class PeerService {
     if (name === undefined) return textResponse(404, "404 page not found");
     if (SERVED[name].method !== request.method) return textResponse(405, "Method Not Allowed");
     return await this.#handlers[name](request);
+  }
+
+  async #clients(peerRequest: PeerRequest): Promise<PeerResponse> {
+    const request = readRequest(ClientsRequestSchema, peerRequest);
+    if ("status" in request) return request;
+    return protobufResponse(MemberClientsSchema, await this.#parts.clients(request.filter));
   }
 
   #revisionAt(peerRequest: PeerRequest): PeerResponse {

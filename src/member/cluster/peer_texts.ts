@@ -24,6 +24,8 @@ export const ENDPOINTS = {
   series: get("/keelson/series"),
   /** Responds with a keelson.v1.TopResponse once the member has measured its load. */
   load: get("/keelson/v1/load"),
+  /** Responds to a keelson.v1.ClientsRequest with this member's MemberClients. */
+  clients: post("/keelson/v1/clients", PROTOBUF_TYPE),
   /** Looks up the revision at a given time. The request body is a RevisionAtRequest. */
   revisionAt: post("/keelson/v1/revision-at", PROTOBUF_TYPE),
   /** Two members exchange their CapacityReports, in the request and in the response. */

@@ -43,6 +43,7 @@ export { Jobs } from "./jobs.ts";
 export { measuredDisk } from "./measured_disk.ts";
 export type {
   AccessOptions,
+  ClientsReport,
   ClusterOrigin,
   CompactionRetention,
   CorruptionOptions,

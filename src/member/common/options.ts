@@ -1,3 +1,5 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { MemberClientsSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Crypto } from "../../io/crypto.ts";
@@ -11,6 +13,9 @@ import type { ClusterMember, OpenedData } from "../../cluster/membership/mod.ts"
 import type { ValueDamage } from "../../state/mvcc/mod.ts";
 import type { Transport } from "../../cluster/peer/mod.ts";
 import type { ProcessStatistics } from "./process_statistics.ts";
+
+/** A member's connections and recent refusals. */
+export type ClientsReport = MessageInitShape<typeof MemberClientsSchema>;
 
 /** How much history is kept. */
 export type CompactionRetention =
@@ -188,6 +193,8 @@ export interface MemberOptions extends AccessOptions {
   /** Supplies the process's statistics and conditions for status reports. Default: none are reported. */
   readonly processStatistics?: () => ProcessStatistics;
   readonly processConditions?: () => readonly Condition[];
+  /** Lists the process's client connections for Inspect.Clients. Default: there are none. */
+  readonly clients?: (filter: string) => Promise<ClientsReport>;
   /** The `keelson recover` command line for this member's directories and backup, shown in advice to operators. */
   readonly recoverCommand?: string;
 

@@ -1,6 +1,8 @@
 /** The core thread's handle on one front thread. */
 
 import { Worker } from "node:worker_threads";
+import { CENSUS_MS_MAX } from "../../base/limits.ts";
+import type { Census } from "../../http/mod.ts";
 import { within } from "../../io/clock.ts";
 import type { DetachedConnection } from "../../io/net.ts";
 import { interruptConnection, systemClock, threadUrl } from "../../io/system/mod.ts";
@@ -21,6 +23,8 @@ export class Front {
   /** The thread's connections by remote address. A client may use one address and port for several listeners. */
   readonly #connections = new Map<string, DetachedConnection>();
   readonly #drained = Promise.withResolvers<true>();
+  readonly #censuses = new Map<number, (census: Census) => void>();
+  #censusCount = 0;
   #termination: Promise<unknown> | undefined;
   #reportCount = 0;
   #isStopped = false;
@@ -39,6 +43,7 @@ export class Front {
       Atomics.sub(setup.unreadCount, 0, 1);
       this.#reportCount++;
       if (report.kind === "stopped") this.#drained.resolve(true);
+      if (report.kind === "census") this.#censuses.get(report.id)?.(report.census);
       if (report.kind === "closed") this.#onClosed(report.remoteAddress);
       if (!this.#isStopped) onReport(this, report);
     });
@@ -69,6 +74,16 @@ export class Front {
     this.connectionCount++;
     this.#connections.set(adoption.connection.remoteAddress, adoption.connection);
     this.tell(adoption);
+  }
+
+  /** Lists the thread's connections, like `OpenConnections.census`. Returns undefined if it does not respond. */
+  async census(filter: string): Promise<Census | undefined> {
+    const id = this.#censusCount++;
+    const reported = new Promise<Census>((resolve) => this.#censuses.set(id, resolve));
+    this.tell({ kind: "census", id, filter });
+    const census = await within(systemClock, CENSUS_MS_MAX, reported);
+    this.#censuses.delete(id);
+    return census;
   }
 
   /** Their calls end too. Otherwise a client that has gone elsewhere would still be granted the lock that it waited for. */

@@ -96,6 +96,12 @@ async function obey(order: Order, { server, security }: Opened): Promise<void> {
   switch (order.kind) {
     case "adopt":
       return adopt(order);
+    case "census":
+      return report({
+        kind: "census",
+        id: order.id,
+        census: await server.connections.census(order.filter, systemClock),
+      });
     case "waiting":
       return server.reportWaiting(order.conditions, order.metrics);
     case "start":

@@ -3,7 +3,7 @@
 import { FRONT_THREAD_SIZE } from "../../base/limits.ts";
 import type { Tally } from "../../base/tally.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
-import type { FrontPlan, OfferingListener } from "../../http/mod.ts";
+import type { Census, FrontPlan, OfferingListener } from "../../http/mod.ts";
 import { within } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Detach } from "../../io/net.ts";
@@ -82,6 +82,11 @@ export class Fronts {
   /** The expiring certificates of the threads' clients. */
   get certificates(): CertificateUse[] {
     return [...this.#fronts].flatMap(({ statistics }) => statistics?.certificates ?? []);
+  }
+
+  /** Lists the connections of each thread that has some. The item of one that does not respond is undefined. */
+  censuses(filter: string): Promise<Census | undefined>[] {
+    return [...this.#fronts].filter((front) => front.connectionCount > 0).map((front) => front.census(filter));
   }
 
   /** Passes a connection, which the budget has counted, to a thread. Returns false if the core thread has to serve it. */

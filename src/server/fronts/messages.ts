@@ -4,7 +4,7 @@
  */
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Tally } from "../../base/tally.ts";
-import type { ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
+import type { Census, ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import type { DetachedConnection } from "../../io/net.ts";
 import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
@@ -48,6 +48,7 @@ interface FilesChange {
 export type Order =
   | StateOrder
   | Adoption
+  | { readonly kind: "census"; readonly id: number; readonly filter: string }
   | FilesChange
   | { readonly kind: "stop"; readonly deadlineMs: number };
 
@@ -55,6 +56,7 @@ export type Report =
   | { readonly kind: "cannot serve"; readonly reason: string }
   | { readonly kind: "closed"; readonly remoteAddress: string }
   | { readonly kind: "stopped" }
+  | { readonly kind: "census"; readonly id: number; readonly census: Census }
   | FilesChange
   | { readonly kind: "statistics"; readonly statistics: FrontMetrics }
   | {

@@ -139,6 +139,8 @@ export class BudgetShare implements MemoryBudget {
   onUser: ((name: string | undefined) => void) | undefined = undefined;
   /** Called for each change that `setTenant` makes. */
   onTenant: ((id: string | undefined) => void) | undefined = undefined;
+  /** Called when the connection has closed. */
+  onClosed: (() => void) | undefined = undefined;
   /** On a front thread, the number of this connection's responses for which the core thread holds memory in transit. */
   remoteBodyCount = 0;
   /** The number of calls that have ever begun on this connection. */
@@ -189,6 +191,16 @@ export class BudgetShare implements MemoryBudget {
 
   get connection(): BudgetShare {
     return this.#connection ?? this;
+  }
+
+  /** The user to whom the connection is charged, if there is one. */
+  get user(): string | undefined {
+    return this.#client.isOfUser ? this.#client.name : undefined;
+  }
+
+  /** Whether several users have had calls open on the connection at once. */
+  get isShared(): boolean {
+    return this.#isShared;
   }
 
   get used(): number {
@@ -655,6 +667,7 @@ export class BudgetShare implements MemoryBudget {
     if (this.#client !== this.#address) this.#client.shareCount--;
     if (this.#tenant !== undefined) this.#tenant.shareCount--;
     this.#forgetUnusedAccounts();
+    this.onClosed?.();
   }
 
   /** The queue of calls that wait for memory for their request (`Use.REQUEST`). */

@@ -1,3 +1,4 @@
+import { remoteHost } from "../../base/addresses.ts";
 import type { HandshakeSource } from "./handshake_queue.ts";
 import { TALLY_UNIT_SIZE } from "./limits.ts";
 import { RateMeter } from "./rate_meter.ts";
@@ -125,10 +126,8 @@ export class ClientAccounts {
  * machine can use any address in a /64. All clients of Unix sockets have the same key.
  */
 export function clientAddress(remoteAddress: string): string {
-  if (!remoteAddress.startsWith("[")) return remoteAddress.split(":", 1)[0];
-  const address = remoteAddress.slice(1, remoteAddress.indexOf("]"));
-  // "::ffff:192.0.2.1" is an IPv4 client of a dual-stack socket.
-  if (address.includes(".")) return address.slice(address.lastIndexOf(":") + 1);
+  const address = remoteHost(remoteAddress);
+  if (!address.includes(":")) return address;
   const [head, tail] = address.split("::", 2);
   const groups = head === "" ? [] : head.split(":");
   if (tail !== undefined) {

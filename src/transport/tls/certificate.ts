@@ -57,6 +57,22 @@ export function readCertificate(der: Uint8Array): Certificate {
   return certificateOf(readCertificateBody(der));
 }
 
+/** What identifies a certificate to an operator. It is plain data, because front threads send it to the core thread. */
+export interface CertificateSummary {
+  readonly name: string;
+  readonly serial: string;
+  /** The issuer's common name. */
+  readonly ca: string;
+  readonly notAfterMs: number;
+}
+
+/** Summarizes a certificate in DER. Throws a DerError. */
+export function summarizeCertificate(der: Uint8Array): CertificateSummary {
+  const { subject, issuer, serialNumber: serial, notAfterMs } = readCertificateBody(der);
+  const [name, ca] = [subject, issuer].map((one) => readCommonName(new DerReader(one)));
+  return { name, serial, ca, notAfterMs };
+}
+
 /** Parses the signed part (TBSCertificate) of a DER certificate. Throws a DerError if it is malformed. */
 export function readCertificateBody(der: Uint8Array): CertificateBody {
   const body = new DerReader(der).enter(Tag.SEQUENCE).enter(Tag.SEQUENCE);

@@ -28,7 +28,13 @@
  *   reloads take up to a second. A port cannot have a public certificate beside a secret.
  */
 
-export { type Certificate, namesUser, readCertificate } from "./certificate.ts";
+export {
+  type Certificate,
+  type CertificateSummary,
+  namesUser,
+  readCertificate,
+  summarizeCertificate,
+} from "./certificate.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
 export { type ClientPaths, watchClientFiles } from "./client_files.ts";
 export { type CertificateUse, clientCertificateCondition } from "./client_certificates.ts";

@@ -17,7 +17,7 @@ import {
 } from "../../io/net.ts";
 import { refusalText } from "../../io/net_error_text.ts";
 import { checkAddress, checkChain, quoted } from "./certificate_policy.ts";
-import { type Certificate, readCertificate } from "./certificate.ts";
+import { type Certificate, type CertificateSummary, readCertificate, summarizeCertificate } from "./certificate.ts";
 import { CertifiedStreams, type Trust } from "./certified_streams.ts";
 import { ClientCertificates } from "./client_certificates.ts";
 import { type ClientFiles, clientFilesOf } from "./client_files.ts";
@@ -95,6 +95,7 @@ export interface RefusedHandshake {
   readonly remoteAddress: string;
   /** The common name of the other side's certificate, or empty if it presented none. */
   readonly commonName: string;
+  readonly certificate?: CertificateSummary;
   readonly error: string;
 }
 
@@ -474,7 +475,14 @@ export class Security {
       ...isForeign && { hint: OTHER_SECRET, "trusted-cas": this.derivedCaNames },
     });
     if (isSilent) return;
-    this.#onRefused({ endpoint: this.#endpoint, remoteAddress, commonName: shown?.commonName ?? "", error });
+    const certificate = attempt(() => reason.certificate && summarizeCertificate(reason.certificate));
+    this.#onRefused({
+      endpoint: this.#endpoint,
+      remoteAddress,
+      commonName: shown?.commonName ?? "",
+      certificate,
+      error,
+    });
   }
 }
 

@@ -31,11 +31,14 @@ beforeAll(async () => {
 });
 afterAll(() => server.stop());
 
-test.each(["status", "status -w json", "doctor", "top --once", "top -w json"])("a monitor runs %s", async (line) => {
-  const { out, error } = await ctl(`${line} --user monitor:word`);
-  expect(out).not.toBe("");
-  expect(out + error).not.toMatch(new RegExp(`permission denied|${VALUE}`));
-});
+test.each(["status", "status -w json", "doctor", "top --once", "top -w json", "clients -w json"])(
+  "a monitor runs %s",
+  async (line) => {
+    const { out, error } = await ctl(`${line} --user monitor:word`);
+    expect(out).not.toBe("");
+    expect(out + error).not.toMatch(new RegExp(`permission denied|${VALUE}`));
+  },
+);
 
 test.each(["namespace list", "namespace list -w json", "namespace usage /shop/"])(
   "a monitor gets the tenants from %s",
@@ -55,6 +58,7 @@ test.each([
   ["compactor", "get /shop/a"],
   ["compactor", "put compact_rev_key 1"],
   ["compactor", "top --once"],
+  ["compactor", "clients"],
   ["compactor", "defrag"],
 ])("a %s is denied %s", async (user, line) => {
   expect((await ctl(`${line} --user ${user}:word`)).error).toContain("permission denied");

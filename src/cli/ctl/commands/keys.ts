@@ -274,4 +274,16 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
     { name: "once", kind: "bool", usage: "print one measurement, also on a terminal" },
   ],
   run: async (invocation) => (await import("../inspect/top.ts")).top(invocation),
+}, {
+  name: "clients",
+  group: "Cluster",
+  argumentsUsage: "[options] [user or address]",
+  completes: [],
+  summary: "Shows who is connected, and who was refused",
+  description: "Lists the client connections of all members with their users, addresses and certificates, and the\n" +
+    "connections that were refused in the last hour. With a user or an IP address, lists only those. It needs the\n" +
+    "role keelson:monitor, or root.",
+  examples: ["clients", "clients kube-apiserver", "clients 10.0.0.7 -w json"],
+  flags: [],
+  run: async (invocation) => (await import("../inspect/clients.ts")).clients(invocation),
 }];

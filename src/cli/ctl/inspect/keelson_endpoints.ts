@@ -36,7 +36,7 @@ export class KeelsonEndpoints {
     const calls = this.#each.map(async (session) => ({ session, response: await callAt(session) }));
     const { session, response } = await Promise.any(calls).catch(({ errors }: AggregateError) => {
       throw errors.find((error) => hasStatus(error, "PERMISSION_DENIED", "UNAUTHENTICATED")) ?? badFeature(
-        `this command needs Keelson, and ${this.#all.caller.transport.endpoint} is etcd or a proxy\n` +
+        `this command needs Keelson, and ${this.#all.caller.transport.endpoint} is etcd, a proxy or an older release\n` +
           `Pass a Keelson member in --endpoints. With etcd, ${this.#instead}.`,
       );
     });

@@ -1,5 +1,7 @@
 /** Connects the commands that inspect keys to a member, and prints their tables. */
 
+import { utf8 } from "../../../base/bytes.ts";
+import { keyText } from "../../../base/text/key_text.ts";
 import { timeoutSignal } from "../../../io/system/clock/mod.ts";
 import type { Reader } from "../../../client/inspect/mod.ts";
 import { Inspect, KV } from "../../../client/messages/mod.ts";
@@ -15,7 +17,22 @@ export const PAGE_MAX = 1000n;
 /** How many reads a command has open at once, so that it does not wait for one round trip per row. */
 export const CONCURRENT_READS_MAX = 32;
 /** In the simple format, these columns are aligned to the left, and the others to the right. */
-const TEXT_COLUMNS = ["key", "lock", "state", "lease", "holder"];
+const TEXT_COLUMNS = [
+  "key",
+  "lock",
+  "state",
+  "lease",
+  "holder",
+  "user",
+  "address",
+  "member",
+  "protocol",
+  "certificate",
+  "serial",
+  "ca",
+  "expires",
+  "refused",
+];
 
 export async function openListing(invocation: Invocation): Promise<Session> {
   const session = await openSession(invocation);
@@ -67,6 +84,17 @@ export function showRows({ display }: Session, console: Console, header: string[
 export function showTitled(session: Session, console: Console, json: object, header: string[], rows: string[][]): void {
   const hasTitles = session.display.format === "simple" && rows.length > 0;
   show(session, console, json, header, hasTitles ? [header.map((title) => title.toUpperCase()), ...rows] : rows);
+}
+
+/** Escapes a text that a client may have chosen, so that it stays on its line and cannot control the terminal. */
+export function cellText(text: string): string {
+  return text === "" ? "-" : keyText(utf8(text));
+}
+
+/** Warns that the result lacks `what` of some members. */
+export function tellUnheard(console: Console, names: readonly string[], what: string): void {
+  if (names.length === 0) return;
+  console.error(`Missing: the ${what} of ${names.map(cellText).join(", ")} (down, etcd, or an older Keelson).\n`);
 }
 
 /** With `--recursive`, returns a delimiter that forms no folders. */

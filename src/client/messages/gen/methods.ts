@@ -83,6 +83,7 @@ export const Inspect = /* @__PURE__ */ removable(() => ({
   space: repeatable("/keelson.v1.Inspect/Space", tables.SpaceRequest, tables.SpaceResponse),
   slowCalls: repeatable("/keelson.v1.Inspect/SlowCalls", tables.SlowCallsRequest, tables.SlowCall),
   top: repeatable("/keelson.v1.Inspect/Top", tables.TopRequest, tables.TopResponse),
+  clients: repeatable("/keelson.v1.Inspect/Clients", tables.ClientsRequest, tables.ClientsResponse),
   series: repeatable("/keelson.v1.Inspect/Series", tables.SeriesRequest, tables.SeriesResponse),
 } as const));
 

@@ -911,6 +911,54 @@ export const Load = /* @__PURE__ */ schema("Load", () => ({
 }));
 export type Load = Of<typeof Load>;
 
+export const ClientsRequest = /* @__PURE__ */ schema("ClientsRequest", () => ({
+  filter: string(1),
+}));
+export type ClientsRequest = Of<typeof ClientsRequest>;
+
+export const ClientsResponse = /* @__PURE__ */ schema("ClientsResponse", () => ({
+  members: repeated(message(1, () => MemberClients)),
+  unheard_members: repeated(string(2)),
+}));
+export type ClientsResponse = Of<typeof ClientsResponse>;
+
+export const MemberClients = /* @__PURE__ */ schema("MemberClients", () => ({
+  member: string(1),
+  groups: repeated(message(2, () => ConnectionGroup)),
+  connection_count: uint32(3),
+  is_partial: bool(4),
+  refusals: repeated(message(5, () => RefusedConnections)),
+}));
+export type MemberClients = Of<typeof MemberClients>;
+
+export const ConnectionGroup = /* @__PURE__ */ schema("ConnectionGroup", () => ({
+  user: string(1),
+  is_shared: bool(2),
+  address: string(3),
+  protocol: string(4),
+  is_tls: bool(5),
+  certificate: message(6, () => ClientCertificate),
+  count: uint32(7),
+}));
+export type ConnectionGroup = Of<typeof ConnectionGroup>;
+
+export const ClientCertificate = /* @__PURE__ */ schema("ClientCertificate", () => ({
+  name: string(1),
+  serial: string(2),
+  ca: string(3),
+  expiry_ms: int64(4),
+}));
+export type ClientCertificate = Of<typeof ClientCertificate>;
+
+export const RefusedConnections = /* @__PURE__ */ schema("RefusedConnections", () => ({
+  address: string(1),
+  reason: string(2),
+  certificate: message(3, () => ClientCertificate),
+  count: uint32(4),
+  time_ms: int64(5),
+}));
+export type RefusedConnections = Of<typeof RefusedConnections>;
+
 export const SeriesRequest = /* @__PURE__ */ schema("SeriesRequest", () => ({
   is_day: bool(1),
   member_id: uint64(2),

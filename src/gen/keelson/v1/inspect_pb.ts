@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/inspect.proto.
  */
 export const file_keelson_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCLjAgoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkSFQoNaGFzX2h0dHBfa2V5cxgLIAEoCBIQCghncnBjX3VybBgMIAEoCRIWCg5jb21tYW5kX3ByZWZpeBgNIAEoCRIsCglwZXJtaXR0ZWQYDiABKAsyGS5rZWVsc29uLnYxLlBlcm1pdHRlZEtleXMiVgoNUGVybWl0dGVkS2V5cxIhCgRyZWFkGAEgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuEiIKBXdyaXRlGAIgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuIiUKB0tleVNwYW4SDQoFc3RhcnQYASABKAwSCwoDZW5kGAIgASgMIhEKD092ZXJ2aWV3UmVxdWVzdCKrAwoQT3ZlcnZpZXdSZXNwb25zZRIoCgdtZW1iZXJzGAEgAygLMhcua2VlbHNvbi52MS5NZW1iZXJTdGF0ZRIlCghmaW5kaW5ncxgCIAMoCzITLmtlZWxzb24udjEuRmluZGluZxIgCgVxdW90YRgDIAEoCzIRLmtlZWxzb24udjEuUXVvdGESIgoGYmFja3VwGAQgASgLMhIua2VlbHNvbi52MS5CYWNrdXASDwoHc3VtbWFyeRgFIAEoCRISCgppc19zZXJ2aW5nGAYgASgIEhIKCmNsdXN0ZXJfaWQYByABKAQSEAoIcmV2aXNpb24YCCABKAMSGAoQY29tcGFjdF9yZXZpc2lvbhgJIAEoAxIRCglrZXlfY291bnQYCiABKAMSKAoGZXZlbnRzGAsgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQSMgoQYXV0b3BpbG90X2V2ZW50cxgMIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50EhIKCmlzX2hlYWx0aHkYDSABKAgSFgoOaGlzdG9yeV9hZ2VfbXMYDiABKAMiVQoMQ2x1c3RlckV2ZW50Eg8KB3RpbWVfbXMYASABKAMSDAoEdGV4dBgCIAEoCRImCghzZXZlcml0eRgDIAEoDjIULmtlZWxzb24udjEuU2V2ZXJpdHki4QUKC01lbWJlclN0YXRlEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEh4KBHJvbGUYAyABKA4yEC5rZWVsc29uLnYxLlJvbGUSDQoFaXNfdXAYBCABKAgSDwoHcHJvYmxlbRgFIAEoCRITCgtjbGllbnRfdXJscxgGIAMoCRISCgppc19sZWFybmVyGAcgASgIEg8KB3ZlcnNpb24YCCABKAkSEgoKaXNfa2VlbHNvbhgJIAEoCBIWCg5lbnRyaWVzX2JlaGluZBgKIAEoAxITCgtzeW5jX3A5OV9tcxgLIAEoARIRCglkYXRhX3NpemUYDCABKAMSEQoJZmlsZV9zaXplGA0gASgDEhMKC21lbW9yeV9zaXplGA4gASgDEhgKEGNhbGxzX3Blcl9zZWNvbmQYDyABKAESGgoSY2VydGlmaWNhdGVfZW5kX21zGBAgASgDEhAKCHN0YXJ0X21zGBEgASgDEhEKCWxlYWRlcl9pZBgSIAEoBBIUCgxjb21taXRfaW5kZXgYEyABKAMSFQoNYXBwbGllZF9pbmRleBgUIAEoAxISCgpxdW90YV9zaXplGBUgASgDEiIKBmJhY2t1cBgWIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg4KBm5vd19tcxgXIAEoAxIvCg5wZWVyX2xhdGVuY2llcxgYIAMoCzIXLmtlZWxzb24udjEuUGVlckxhdGVuY3kSKAoJYXV0b3BpbG90GBkgASgLMhUua2VlbHNvbi52MS5BdXRvcGlsb3QSFwoPa2VlbHNvbl92ZXJzaW9uGBwgASgJEhIKCmNvbmRpdGlvbnMYHyABKAkSFQoNY29ubmVjdGVkX2lkcxggIAMoBEoECBoQG0oECBsQHEoECB0QHkoECB4QH1IKaXNfZGFtYWdlZFIKZGlza19lcnJvclIPY2FwYWNpdHlfZXJyb3JzUgtmb3JrX2Vycm9ycyJECglBdXRvcGlsb3QSKAoGZXZlbnRzGAEgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnRKBAgCEANSB3JlZnVzYWwiMAoLUGVlckxhdGVuY3kSEQoJbWVtYmVyX2lkGAEgASgEEg4KBnA5OV9tcxgCIAEoASKEAgoGQmFja3VwEhIKCmlzX29uX2R1dHkYASABKAgSEAoIZmlyc3RfbXMYAiABKAMSDgoGbGFnX21zGAMgASgDEg8KB2Jhc2VfbXMYBCABKAMSEwoLdmVyaWZpZWRfbXMYBSABKAMSFQoNcmVzdG9yYWJsZV9tcxgGIAEoAxIQCgh0aW1lbGluZRgHIAEoCRIQCghsb2NhdGlvbhgIIAEoCRIVCg1mYWlsdXJlX2NvdW50GAkgASgDEhAKCGtleV9maWxlGAogASgJEhQKDGRpcmVjdG9yeV9pZBgLIAEoCRIQCghpc19lbXB0eRgMIAEoCBISCgppc19mb3JlaWduGA0gASgIIn8KB0ZpbmRpbmcSJgoIc2V2ZXJpdHkYASABKA4yFC5rZWVsc29uLnYxLlNldmVyaXR5EgwKBHdoYXQYAiABKAkSDgoGcmVtZWR5GAMgASgJEhEKCW1lbWJlcl9pZBgEIAEoBBINCgVhYm91dBgFIAEoCRIMCgRjb2RlGAYgASgJIk0KBVF1b3RhEg0KBWxpbWl0GAEgASgDEgwKBHVzZWQYAiABKAMSDgoGbGVhc2VzGAMgASgDEhcKD2lzX2FsYXJtX3JhaXNlZBgEIAEoCCJmChFMaXN0Rm9sZGVyUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJZGVsaW1pdGVyGAIgASgMEg0KBWFmdGVyGAMgASgMEg0KBWxpbWl0GAQgASgDEhAKCHJldmlzaW9uGAUgASgDImgKEkxpc3RGb2xkZXJSZXNwb25zZRIfCgVpdGVtcxgBIAMoCzIQLmtlZWxzb24udjEuSXRlbRIMCgRtb3JlGAIgASgIEhAKCHJldmlzaW9uGAMgASgDEhEKCWtleV9jb3VudBgEIAEoAyJaCgRJdGVtEgwKBG5hbWUYASABKAwSEQoJa2V5X2NvdW50GAIgASgDEh0KA2tleRgDIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRISCgp2YWx1ZV9zaXplGAQgASgDIkUKDkhpc3RvcnlSZXF1ZXN0EgsKA2tleRgBIAEoDBIXCg9iZWZvcmVfcmV2aXNpb24YAiABKAMSDQoFbGltaXQYAyABKAMiXgoPSGlzdG9yeVJlc3BvbnNlEiMKB2NoYW5nZXMYASADKAsyEi5rZWVsc29uLnYxLkNoYW5nZRIYChBjb21wYWN0X3JldmlzaW9uGAIgASgDEgwKBG1vcmUYAyABKAgiSgoGQ2hhbmdlEhwKAmt2GAEgASgLMhAubXZjY3BiLktleVZhbHVlEhEKCWlzX2RlbGV0ZRgCIAEoCBIPCgd0aW1lX21zGAMgASgDIlwKEUxpc3RMZWFzZXNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgDEg0KBWxpbWl0GAIgASgDEhIKCm9ubHlfbG9ja3MYAyABKAgSFQoNd2l0aG91dF9jb3VudBgEIAEoCCJgChJMaXN0TGVhc2VzUmVzcG9uc2USJwoGbGVhc2VzGAEgAygLMhcua2VlbHNvbi52MS5MaXN0ZWRMZWFzZRIMCgRtb3JlGAIgASgIEhMKC2xlYXNlX2NvdW50GAMgASgDIlwKC0xpc3RlZExlYXNlEgoKAmlkGAEgASgDEgsKA3R0bBgCIAEoAxITCgtncmFudGVkX3R0bBgDIAEoAxIRCglrZXlfY291bnQYBCABKAMSDAoEa2V5cxgFIAMoDCIuChBMaXN0VXNlcnNSZXF1ZXN0EgwKBHJvbGUYASABKAkSDAoEbmFtZRgCIAEoCSI6ChFMaXN0VXNlcnNSZXNwb25zZRIlCgV1c2VycxgBIAMoCzIWLmtlZWxzb24udjEuTGlzdGVkVXNlciIvCgpMaXN0ZWRVc2VyEgwKBG5hbWUYASABKAkSEwoLbm9fcGFzc3dvcmQYAiABKAgiJAoRUmV2aXNpb25BdFJlcXVlc3QSDwoHdGltZV9tcxgBIAEoAyKfAQoSUmV2aXNpb25BdFJlc3BvbnNlEhAKCHJldmlzaW9uGAEgASgDEg8KB3RpbWVfbXMYAiABKAMSFQoNbmV4dF9yZXZpc2lvbhgDIAEoAxIUCgxuZXh0X3RpbWVfbXMYBCABKAMSEAoIaXNfZXhhY3QYBSABKAgSDgoGbm93X21zGAYgASgDEhcKD3VuaGVhcmRfbWVtYmVycxgHIAEoDSJPCg1TZWFyY2hSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIMCgR0ZXh0GAIgASgMEhEKCWluX3ZhbHVlcxgDIAEoCBINCgVsaW1pdBgEIAEoAyJ+Cg5TZWFyY2hSZXNwb25zZRIiCgdtYXRjaGVzGAEgAygLMhEua2VlbHNvbi52MS5NYXRjaBIVCg1zZWFyY2hlZF9rZXlzGAIgASgDEhIKCnRvdGFsX2tleXMYAyABKAMSDwoHaXNfZG9uZRgEIAEoCBIMCgRtb3JlGAUgASgIImMKBU1hdGNoEh0KA2tleRgBIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRISCgp2YWx1ZV9zaXplGAIgASgDEg8KB2V4Y2VycHQYAyABKAwSFgoOZXhjZXJwdF9vZmZzZXQYBCABKAMiQAoMU3BhY2VSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIRCglkZWxpbWl0ZXIYAiABKAwSDQoFbGltaXQYAyABKAMikwEKDVNwYWNlUmVzcG9uc2USHQoEdXNlcxgBIAMoCzIPLmtlZWxzb24udjEuVXNlEh4KBXRvdGFsGAIgASgLMg8ua2VlbHNvbi52MS5Vc2USGQoRY291bnRlZF9yZXZpc2lvbnMYAyABKAMSFwoPdG90YWxfcmV2aXNpb25zGAQgASgDEg8KB2lzX2RvbmUYBSABKAgifgoDVXNlEgwKBG5hbWUYASABKAwSEQoJaXNfZm9sZGVyGAIgASgIEhEKCWtleV9jb3VudBgDIAEoAxIaChJvbGRfcmV2aXNpb25fY291bnQYBCABKAMSEQoJbGl2ZV9zaXplGAUgASgDEhQKDGhpc3Rvcnlfc2l6ZRgGIAEoAyISChBTbG93Q2FsbHNSZXF1ZXN0It0BCghTbG93Q2FsbBIPCgd0aW1lX21zGAEgASgDEg4KBm1ldGhvZBgCIAEoCRILCgNrZXkYAyABKAwSEQoJcmFuZ2VfZW5kGAQgASgMEgwKBHVzZXIYBSABKAkSIgoGcGhhc2VzGAYgASgLMhIua2VlbHNvbi52MS5QaGFzZXMSEwoLZHVyYXRpb25fbXMYByABKAESFAoMcmVxdWVzdF9zaXplGAggASgDEhUKDXJlc3BvbnNlX3NpemUYCSABKAMSDgoGcmVtb3RlGAogASgJEgwKBGNvZGUYCyABKAUiZAoGUGhhc2VzEhAKCHF1ZXVlX21zGAEgASgBEg8KB2Rpc2tfbXMYAiABKAESEQoJcXVvcnVtX21zGAMgASgBEhAKCGFwcGx5X21zGAQgASgBEhIKCnNlbmRpbmdfbXMYBSABKAEiGwoKVG9wUmVxdWVzdBINCgVsaW1pdBgBIAEoAyK1AQoLVG9wUmVzcG9uc2USIQoHY2xpZW50cxgBIAMoCzIQLmtlZWxzb24udjEuTG9hZBIeCgRrZXlzGAIgAygLMhAua2VlbHNvbi52MS5Mb2FkEh8KBXRvdGFsGAMgASgLMhAua2VlbHNvbi52MS5Mb2FkEhMKC2lzX2VzdGltYXRlGAQgASgIEhQKDG1lbWJlcl9jb3VudBgFIAEoDRIXCg91bmhlYXJkX21lbWJlcnMYBiADKAkimgEKBExvYWQSIgoEa2luZBgBIAEoDjIULmtlZWxzb24udjEuTG9hZEtpbmQSDAoEbmFtZRgCIAEoDBINCgVyZWFkcxgDIAEoARIOCgZ3cml0ZXMYBCABKAESDQoFYnl0ZXMYBSABKAESEAoId2F0Y2hlcnMYBiABKAESDgoGZXZlbnRzGAcgASgBEhAKCHJlZnVzYWxzGAggASgBIjIKDVNlcmllc1JlcXVlc3QSDgoGaXNfZGF5GAEgASgIEhEKCW1lbWJlcl9pZBgCIAEoBCJUCg5TZXJpZXNSZXNwb25zZRIQCghzdGFydF9tcxgBIAEoAxIPCgdzdGVwX21zGAIgASgDEh8KBWxpbmVzGAMgAygLMhAua2VlbHNvbi52MS5MaW5lIjcKBExpbmUSDAoEbmFtZRgBIAEoCRIRCgltZW1iZXJfaWQYAiABKAQSDgoGdmFsdWVzGAMgAygCKnIKC0NvbnNvbGVNb2RlEhwKGENPTlNPTEVfTU9ERV9VTlNQRUNJRklFRBAAEhQKEENPTlNPTEVfTU9ERV9PRkYQARIaChZDT05TT0xFX01PREVfUkVBRF9PTkxZEAISEwoPQ09OU09MRV9NT0RFX09OEAMqZgoEUm9sZRIUChBST0xFX1VOU1BFQ0lGSUVEEAASDwoLUk9MRV9MRUFERVIQARIRCg1ST0xFX0ZPTExPV0VSEAISEAoMUk9MRV9MRUFSTkVSEAMSEgoOUk9MRV9DQU5ESURBVEUQBCpQCghTZXZlcml0eRIYChRTRVZFUklUWV9VTlNQRUNJRklFRBAAEhQKEFNFVkVSSVRZX1BST0JMRU0QARIUChBTRVZFUklUWV9XQVJOSU5HEAIqlgEKCExvYWRLaW5kEhkKFUxPQURfS0lORF9VTlNQRUNJRklFRBAAEhIKDkxPQURfS0lORF9VU0VSEAESFQoRTE9BRF9LSU5EX0FERFJFU1MQAhIRCg1MT0FEX0tJTkRfS0VZEAMSFAoQTE9BRF9LSU5EX1BSRUZJWBAEEhsKF0xPQURfS0lORF9PVEhFUl9DTElFTlRTEAUyyQYKB0luc3BlY3QSPwoGV2hvQW1JEhkua2VlbHNvbi52MS5XaG9BbUlSZXF1ZXN0Ghoua2VlbHNvbi52MS5XaG9BbUlSZXNwb25zZRJHCghPdmVydmlldxIbLmtlZWxzb24udjEuT3ZlcnZpZXdSZXF1ZXN0Ghwua2VlbHNvbi52MS5PdmVydmlld1Jlc3BvbnNlMAESSwoKTGlzdEZvbGRlchIdLmtlZWxzb24udjEuTGlzdEZvbGRlclJlcXVlc3QaHi5rZWVsc29uLnYxLkxpc3RGb2xkZXJSZXNwb25zZRJCCgdIaXN0b3J5Ehoua2VlbHNvbi52MS5IaXN0b3J5UmVxdWVzdBobLmtlZWxzb24udjEuSGlzdG9yeVJlc3BvbnNlEksKCkxpc3RMZWFzZXMSHS5rZWVsc29uLnYxLkxpc3RMZWFzZXNSZXF1ZXN0Gh4ua2VlbHNvbi52MS5MaXN0TGVhc2VzUmVzcG9uc2USSAoJTGlzdFVzZXJzEhwua2VlbHNvbi52MS5MaXN0VXNlcnNSZXF1ZXN0Gh0ua2VlbHNvbi52MS5MaXN0VXNlcnNSZXNwb25zZRJLCgpSZXZpc2lvbkF0Eh0ua2VlbHNvbi52MS5SZXZpc2lvbkF0UmVxdWVzdBoeLmtlZWxzb24udjEuUmV2aXNpb25BdFJlc3BvbnNlEkEKBlNlYXJjaBIZLmtlZWxzb24udjEuU2VhcmNoUmVxdWVzdBoaLmtlZWxzb24udjEuU2VhcmNoUmVzcG9uc2UwARI+CgVTcGFjZRIYLmtlZWxzb24udjEuU3BhY2VSZXF1ZXN0Ghkua2VlbHNvbi52MS5TcGFjZVJlc3BvbnNlMAESQQoJU2xvd0NhbGxzEhwua2VlbHNvbi52MS5TbG93Q2FsbHNSZXF1ZXN0GhQua2VlbHNvbi52MS5TbG93Q2FsbDABEjgKA1RvcBIWLmtlZWxzb24udjEuVG9wUmVxdWVzdBoXLmtlZWxzb24udjEuVG9wUmVzcG9uc2UwARI/CgZTZXJpZXMSGS5rZWVsc29uLnYxLlNlcmllc1JlcXVlc3QaGi5rZWVsc29uLnYxLlNlcmllc1Jlc3BvbnNlYgZwcm90bzM", [file_mvccpb_kv]);
+  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCLjAgoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkSFQoNaGFzX2h0dHBfa2V5cxgLIAEoCBIQCghncnBjX3VybBgMIAEoCRIWCg5jb21tYW5kX3ByZWZpeBgNIAEoCRIsCglwZXJtaXR0ZWQYDiABKAsyGS5rZWVsc29uLnYxLlBlcm1pdHRlZEtleXMiVgoNUGVybWl0dGVkS2V5cxIhCgRyZWFkGAEgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuEiIKBXdyaXRlGAIgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuIiUKB0tleVNwYW4SDQoFc3RhcnQYASABKAwSCwoDZW5kGAIgASgMIhEKD092ZXJ2aWV3UmVxdWVzdCKrAwoQT3ZlcnZpZXdSZXNwb25zZRIoCgdtZW1iZXJzGAEgAygLMhcua2VlbHNvbi52MS5NZW1iZXJTdGF0ZRIlCghmaW5kaW5ncxgCIAMoCzITLmtlZWxzb24udjEuRmluZGluZxIgCgVxdW90YRgDIAEoCzIRLmtlZWxzb24udjEuUXVvdGESIgoGYmFja3VwGAQgASgLMhIua2VlbHNvbi52MS5CYWNrdXASDwoHc3VtbWFyeRgFIAEoCRISCgppc19zZXJ2aW5nGAYgASgIEhIKCmNsdXN0ZXJfaWQYByABKAQSEAoIcmV2aXNpb24YCCABKAMSGAoQY29tcGFjdF9yZXZpc2lvbhgJIAEoAxIRCglrZXlfY291bnQYCiABKAMSKAoGZXZlbnRzGAsgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQSMgoQYXV0b3BpbG90X2V2ZW50cxgMIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50EhIKCmlzX2hlYWx0aHkYDSABKAgSFgoOaGlzdG9yeV9hZ2VfbXMYDiABKAMiVQoMQ2x1c3RlckV2ZW50Eg8KB3RpbWVfbXMYASABKAMSDAoEdGV4dBgCIAEoCRImCghzZXZlcml0eRgDIAEoDjIULmtlZWxzb24udjEuU2V2ZXJpdHki4QUKC01lbWJlclN0YXRlEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEh4KBHJvbGUYAyABKA4yEC5rZWVsc29uLnYxLlJvbGUSDQoFaXNfdXAYBCABKAgSDwoHcHJvYmxlbRgFIAEoCRITCgtjbGllbnRfdXJscxgGIAMoCRISCgppc19sZWFybmVyGAcgASgIEg8KB3ZlcnNpb24YCCABKAkSEgoKaXNfa2VlbHNvbhgJIAEoCBIWCg5lbnRyaWVzX2JlaGluZBgKIAEoAxITCgtzeW5jX3A5OV9tcxgLIAEoARIRCglkYXRhX3NpemUYDCABKAMSEQoJZmlsZV9zaXplGA0gASgDEhMKC21lbW9yeV9zaXplGA4gASgDEhgKEGNhbGxzX3Blcl9zZWNvbmQYDyABKAESGgoSY2VydGlmaWNhdGVfZW5kX21zGBAgASgDEhAKCHN0YXJ0X21zGBEgASgDEhEKCWxlYWRlcl9pZBgSIAEoBBIUCgxjb21taXRfaW5kZXgYEyABKAMSFQoNYXBwbGllZF9pbmRleBgUIAEoAxISCgpxdW90YV9zaXplGBUgASgDEiIKBmJhY2t1cBgWIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg4KBm5vd19tcxgXIAEoAxIvCg5wZWVyX2xhdGVuY2llcxgYIAMoCzIXLmtlZWxzb24udjEuUGVlckxhdGVuY3kSKAoJYXV0b3BpbG90GBkgASgLMhUua2VlbHNvbi52MS5BdXRvcGlsb3QSFwoPa2VlbHNvbl92ZXJzaW9uGBwgASgJEhIKCmNvbmRpdGlvbnMYHyABKAkSFQoNY29ubmVjdGVkX2lkcxggIAMoBEoECBoQG0oECBsQHEoECB0QHkoECB4QH1IKaXNfZGFtYWdlZFIKZGlza19lcnJvclIPY2FwYWNpdHlfZXJyb3JzUgtmb3JrX2Vycm9ycyJECglBdXRvcGlsb3QSKAoGZXZlbnRzGAEgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnRKBAgCEANSB3JlZnVzYWwiMAoLUGVlckxhdGVuY3kSEQoJbWVtYmVyX2lkGAEgASgEEg4KBnA5OV9tcxgCIAEoASKEAgoGQmFja3VwEhIKCmlzX29uX2R1dHkYASABKAgSEAoIZmlyc3RfbXMYAiABKAMSDgoGbGFnX21zGAMgASgDEg8KB2Jhc2VfbXMYBCABKAMSEwoLdmVyaWZpZWRfbXMYBSABKAMSFQoNcmVzdG9yYWJsZV9tcxgGIAEoAxIQCgh0aW1lbGluZRgHIAEoCRIQCghsb2NhdGlvbhgIIAEoCRIVCg1mYWlsdXJlX2NvdW50GAkgASgDEhAKCGtleV9maWxlGAogASgJEhQKDGRpcmVjdG9yeV9pZBgLIAEoCRIQCghpc19lbXB0eRgMIAEoCBISCgppc19mb3JlaWduGA0gASgIIn8KB0ZpbmRpbmcSJgoIc2V2ZXJpdHkYASABKA4yFC5rZWVsc29uLnYxLlNldmVyaXR5EgwKBHdoYXQYAiABKAkSDgoGcmVtZWR5GAMgASgJEhEKCW1lbWJlcl9pZBgEIAEoBBINCgVhYm91dBgFIAEoCRIMCgRjb2RlGAYgASgJIk0KBVF1b3RhEg0KBWxpbWl0GAEgASgDEgwKBHVzZWQYAiABKAMSDgoGbGVhc2VzGAMgASgDEhcKD2lzX2FsYXJtX3JhaXNlZBgEIAEoCCJmChFMaXN0Rm9sZGVyUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJZGVsaW1pdGVyGAIgASgMEg0KBWFmdGVyGAMgASgMEg0KBWxpbWl0GAQgASgDEhAKCHJldmlzaW9uGAUgASgDImgKEkxpc3RGb2xkZXJSZXNwb25zZRIfCgVpdGVtcxgBIAMoCzIQLmtlZWxzb24udjEuSXRlbRIMCgRtb3JlGAIgASgIEhAKCHJldmlzaW9uGAMgASgDEhEKCWtleV9jb3VudBgEIAEoAyJaCgRJdGVtEgwKBG5hbWUYASABKAwSEQoJa2V5X2NvdW50GAIgASgDEh0KA2tleRgDIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRISCgp2YWx1ZV9zaXplGAQgASgDIkUKDkhpc3RvcnlSZXF1ZXN0EgsKA2tleRgBIAEoDBIXCg9iZWZvcmVfcmV2aXNpb24YAiABKAMSDQoFbGltaXQYAyABKAMiXgoPSGlzdG9yeVJlc3BvbnNlEiMKB2NoYW5nZXMYASADKAsyEi5rZWVsc29uLnYxLkNoYW5nZRIYChBjb21wYWN0X3JldmlzaW9uGAIgASgDEgwKBG1vcmUYAyABKAgiSgoGQ2hhbmdlEhwKAmt2GAEgASgLMhAubXZjY3BiLktleVZhbHVlEhEKCWlzX2RlbGV0ZRgCIAEoCBIPCgd0aW1lX21zGAMgASgDIlwKEUxpc3RMZWFzZXNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgDEg0KBWxpbWl0GAIgASgDEhIKCm9ubHlfbG9ja3MYAyABKAgSFQoNd2l0aG91dF9jb3VudBgEIAEoCCJgChJMaXN0TGVhc2VzUmVzcG9uc2USJwoGbGVhc2VzGAEgAygLMhcua2VlbHNvbi52MS5MaXN0ZWRMZWFzZRIMCgRtb3JlGAIgASgIEhMKC2xlYXNlX2NvdW50GAMgASgDIlwKC0xpc3RlZExlYXNlEgoKAmlkGAEgASgDEgsKA3R0bBgCIAEoAxITCgtncmFudGVkX3R0bBgDIAEoAxIRCglrZXlfY291bnQYBCABKAMSDAoEa2V5cxgFIAMoDCIuChBMaXN0VXNlcnNSZXF1ZXN0EgwKBHJvbGUYASABKAkSDAoEbmFtZRgCIAEoCSI6ChFMaXN0VXNlcnNSZXNwb25zZRIlCgV1c2VycxgBIAMoCzIWLmtlZWxzb24udjEuTGlzdGVkVXNlciIvCgpMaXN0ZWRVc2VyEgwKBG5hbWUYASABKAkSEwoLbm9fcGFzc3dvcmQYAiABKAgiJAoRUmV2aXNpb25BdFJlcXVlc3QSDwoHdGltZV9tcxgBIAEoAyKfAQoSUmV2aXNpb25BdFJlc3BvbnNlEhAKCHJldmlzaW9uGAEgASgDEg8KB3RpbWVfbXMYAiABKAMSFQoNbmV4dF9yZXZpc2lvbhgDIAEoAxIUCgxuZXh0X3RpbWVfbXMYBCABKAMSEAoIaXNfZXhhY3QYBSABKAgSDgoGbm93X21zGAYgASgDEhcKD3VuaGVhcmRfbWVtYmVycxgHIAEoDSJPCg1TZWFyY2hSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIMCgR0ZXh0GAIgASgMEhEKCWluX3ZhbHVlcxgDIAEoCBINCgVsaW1pdBgEIAEoAyJ+Cg5TZWFyY2hSZXNwb25zZRIiCgdtYXRjaGVzGAEgAygLMhEua2VlbHNvbi52MS5NYXRjaBIVCg1zZWFyY2hlZF9rZXlzGAIgASgDEhIKCnRvdGFsX2tleXMYAyABKAMSDwoHaXNfZG9uZRgEIAEoCBIMCgRtb3JlGAUgASgIImMKBU1hdGNoEh0KA2tleRgBIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRISCgp2YWx1ZV9zaXplGAIgASgDEg8KB2V4Y2VycHQYAyABKAwSFgoOZXhjZXJwdF9vZmZzZXQYBCABKAMiQAoMU3BhY2VSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIRCglkZWxpbWl0ZXIYAiABKAwSDQoFbGltaXQYAyABKAMikwEKDVNwYWNlUmVzcG9uc2USHQoEdXNlcxgBIAMoCzIPLmtlZWxzb24udjEuVXNlEh4KBXRvdGFsGAIgASgLMg8ua2VlbHNvbi52MS5Vc2USGQoRY291bnRlZF9yZXZpc2lvbnMYAyABKAMSFwoPdG90YWxfcmV2aXNpb25zGAQgASgDEg8KB2lzX2RvbmUYBSABKAgifgoDVXNlEgwKBG5hbWUYASABKAwSEQoJaXNfZm9sZGVyGAIgASgIEhEKCWtleV9jb3VudBgDIAEoAxIaChJvbGRfcmV2aXNpb25fY291bnQYBCABKAMSEQoJbGl2ZV9zaXplGAUgASgDEhQKDGhpc3Rvcnlfc2l6ZRgGIAEoAyISChBTbG93Q2FsbHNSZXF1ZXN0It0BCghTbG93Q2FsbBIPCgd0aW1lX21zGAEgASgDEg4KBm1ldGhvZBgCIAEoCRILCgNrZXkYAyABKAwSEQoJcmFuZ2VfZW5kGAQgASgMEgwKBHVzZXIYBSABKAkSIgoGcGhhc2VzGAYgASgLMhIua2VlbHNvbi52MS5QaGFzZXMSEwoLZHVyYXRpb25fbXMYByABKAESFAoMcmVxdWVzdF9zaXplGAggASgDEhUKDXJlc3BvbnNlX3NpemUYCSABKAMSDgoGcmVtb3RlGAogASgJEgwKBGNvZGUYCyABKAUiZAoGUGhhc2VzEhAKCHF1ZXVlX21zGAEgASgBEg8KB2Rpc2tfbXMYAiABKAESEQoJcXVvcnVtX21zGAMgASgBEhAKCGFwcGx5X21zGAQgASgBEhIKCnNlbmRpbmdfbXMYBSABKAEiGwoKVG9wUmVxdWVzdBINCgVsaW1pdBgBIAEoAyK1AQoLVG9wUmVzcG9uc2USIQoHY2xpZW50cxgBIAMoCzIQLmtlZWxzb24udjEuTG9hZBIeCgRrZXlzGAIgAygLMhAua2VlbHNvbi52MS5Mb2FkEh8KBXRvdGFsGAMgASgLMhAua2VlbHNvbi52MS5Mb2FkEhMKC2lzX2VzdGltYXRlGAQgASgIEhQKDG1lbWJlcl9jb3VudBgFIAEoDRIXCg91bmhlYXJkX21lbWJlcnMYBiADKAkimgEKBExvYWQSIgoEa2luZBgBIAEoDjIULmtlZWxzb24udjEuTG9hZEtpbmQSDAoEbmFtZRgCIAEoDBINCgVyZWFkcxgDIAEoARIOCgZ3cml0ZXMYBCABKAESDQoFYnl0ZXMYBSABKAESEAoId2F0Y2hlcnMYBiABKAESDgoGZXZlbnRzGAcgASgBEhAKCHJlZnVzYWxzGAggASgBIiAKDkNsaWVudHNSZXF1ZXN0Eg4KBmZpbHRlchgBIAEoCSJWCg9DbGllbnRzUmVzcG9uc2USKgoHbWVtYmVycxgBIAMoCzIZLmtlZWxzb24udjEuTWVtYmVyQ2xpZW50cxIXCg91bmhlYXJkX21lbWJlcnMYAiADKAkirAEKDU1lbWJlckNsaWVudHMSDgoGbWVtYmVyGAEgASgJEisKBmdyb3VwcxgCIAMoCzIbLmtlZWxzb24udjEuQ29ubmVjdGlvbkdyb3VwEhgKEGNvbm5lY3Rpb25fY291bnQYAyABKA0SEgoKaXNfcGFydGlhbBgEIAEoCBIwCghyZWZ1c2FscxgFIAMoCzIeLmtlZWxzb24udjEuUmVmdXNlZENvbm5lY3Rpb25zIqgBCg9Db25uZWN0aW9uR3JvdXASDAoEdXNlchgBIAEoCRIRCglpc19zaGFyZWQYAiABKAgSDwoHYWRkcmVzcxgDIAEoCRIQCghwcm90b2NvbBgEIAEoCRIOCgZpc190bHMYBSABKAgSMgoLY2VydGlmaWNhdGUYBiABKAsyHS5rZWVsc29uLnYxLkNsaWVudENlcnRpZmljYXRlEg0KBWNvdW50GAcgASgNIokBChJSZWZ1c2VkQ29ubmVjdGlvbnMSDwoHYWRkcmVzcxgBIAEoCRIOCgZyZWFzb24YAiABKAkSMgoLY2VydGlmaWNhdGUYAyABKAsyHS5rZWVsc29uLnYxLkNsaWVudENlcnRpZmljYXRlEg0KBWNvdW50GAQgASgNEg8KB3RpbWVfbXMYBSABKAMiUAoRQ2xpZW50Q2VydGlmaWNhdGUSDAoEbmFtZRgBIAEoCRIOCgZzZXJpYWwYAiABKAkSCgoCY2EYAyABKAkSEQoJZXhwaXJ5X21zGAQgASgDIjIKDVNlcmllc1JlcXVlc3QSDgoGaXNfZGF5GAEgASgIEhEKCW1lbWJlcl9pZBgCIAEoBCJUCg5TZXJpZXNSZXNwb25zZRIQCghzdGFydF9tcxgBIAEoAxIPCgdzdGVwX21zGAIgASgDEh8KBWxpbmVzGAMgAygLMhAua2VlbHNvbi52MS5MaW5lIjcKBExpbmUSDAoEbmFtZRgBIAEoCRIRCgltZW1iZXJfaWQYAiABKAQSDgoGdmFsdWVzGAMgAygCKnIKC0NvbnNvbGVNb2RlEhwKGENPTlNPTEVfTU9ERV9VTlNQRUNJRklFRBAAEhQKEENPTlNPTEVfTU9ERV9PRkYQARIaChZDT05TT0xFX01PREVfUkVBRF9PTkxZEAISEwoPQ09OU09MRV9NT0RFX09OEAMqZgoEUm9sZRIUChBST0xFX1VOU1BFQ0lGSUVEEAASDwoLUk9MRV9MRUFERVIQARIRCg1ST0xFX0ZPTExPV0VSEAISEAoMUk9MRV9MRUFSTkVSEAMSEgoOUk9MRV9DQU5ESURBVEUQBCpQCghTZXZlcml0eRIYChRTRVZFUklUWV9VTlNQRUNJRklFRBAAEhQKEFNFVkVSSVRZX1BST0JMRU0QARIUChBTRVZFUklUWV9XQVJOSU5HEAIqlgEKCExvYWRLaW5kEhkKFUxPQURfS0lORF9VTlNQRUNJRklFRBAAEhIKDkxPQURfS0lORF9VU0VSEAESFQoRTE9BRF9LSU5EX0FERFJFU1MQAhIRCg1MT0FEX0tJTkRfS0VZEAMSFAoQTE9BRF9LSU5EX1BSRUZJWBAEEhsKF0xPQURfS0lORF9PVEhFUl9DTElFTlRTEAUyjQcKB0luc3BlY3QSPwoGV2hvQW1JEhkua2VlbHNvbi52MS5XaG9BbUlSZXF1ZXN0Ghoua2VlbHNvbi52MS5XaG9BbUlSZXNwb25zZRJHCghPdmVydmlldxIbLmtlZWxzb24udjEuT3ZlcnZpZXdSZXF1ZXN0Ghwua2VlbHNvbi52MS5PdmVydmlld1Jlc3BvbnNlMAESSwoKTGlzdEZvbGRlchIdLmtlZWxzb24udjEuTGlzdEZvbGRlclJlcXVlc3QaHi5rZWVsc29uLnYxLkxpc3RGb2xkZXJSZXNwb25zZRJCCgdIaXN0b3J5Ehoua2VlbHNvbi52MS5IaXN0b3J5UmVxdWVzdBobLmtlZWxzb24udjEuSGlzdG9yeVJlc3BvbnNlEksKCkxpc3RMZWFzZXMSHS5rZWVsc29uLnYxLkxpc3RMZWFzZXNSZXF1ZXN0Gh4ua2VlbHNvbi52MS5MaXN0TGVhc2VzUmVzcG9uc2USSAoJTGlzdFVzZXJzEhwua2VlbHNvbi52MS5MaXN0VXNlcnNSZXF1ZXN0Gh0ua2VlbHNvbi52MS5MaXN0VXNlcnNSZXNwb25zZRJLCgpSZXZpc2lvbkF0Eh0ua2VlbHNvbi52MS5SZXZpc2lvbkF0UmVxdWVzdBoeLmtlZWxzb24udjEuUmV2aXNpb25BdFJlc3BvbnNlEkEKBlNlYXJjaBIZLmtlZWxzb24udjEuU2VhcmNoUmVxdWVzdBoaLmtlZWxzb24udjEuU2VhcmNoUmVzcG9uc2UwARI+CgVTcGFjZRIYLmtlZWxzb24udjEuU3BhY2VSZXF1ZXN0Ghkua2VlbHNvbi52MS5TcGFjZVJlc3BvbnNlMAESQQoJU2xvd0NhbGxzEhwua2VlbHNvbi52MS5TbG93Q2FsbHNSZXF1ZXN0GhQua2VlbHNvbi52MS5TbG93Q2FsbDABEjgKA1RvcBIWLmtlZWxzb24udjEuVG9wUmVxdWVzdBoXLmtlZWxzb24udjEuVG9wUmVzcG9uc2UwARJCCgdDbGllbnRzEhoua2VlbHNvbi52MS5DbGllbnRzUmVxdWVzdBobLmtlZWxzb24udjEuQ2xpZW50c1Jlc3BvbnNlEj8KBlNlcmllcxIZLmtlZWxzb24udjEuU2VyaWVzUmVxdWVzdBoaLmtlZWxzb24udjEuU2VyaWVzUmVzcG9uc2ViBnByb3RvMw", [file_mvccpb_kv]);
 
 /**
  * @generated from message keelson.v1.WhoAmIRequest
@@ -1832,6 +1832,242 @@ export const LoadSchema: GenMessage<Load> = /*@__PURE__*/
   messageDesc(file_keelson_v1_inspect, 38);
 
 /**
+ * @generated from message keelson.v1.ClientsRequest
+ */
+export type ClientsRequest = Message<"keelson.v1.ClientsRequest"> & {
+  /**
+   * If set, lists only the connections of this user or IP address. A refusal matches by its certificate's name.
+   *
+   * @generated from field: string filter = 1;
+   */
+  filter: string;
+};
+
+/**
+ * Describes the message keelson.v1.ClientsRequest.
+ * Use `create(ClientsRequestSchema)` to create a new message.
+ */
+export const ClientsRequestSchema: GenMessage<ClientsRequest> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 39);
+
+/**
+ * @generated from message keelson.v1.ClientsResponse
+ */
+export type ClientsResponse = Message<"keelson.v1.ClientsResponse"> & {
+  /**
+   * The members that have responded, sorted by name.
+   *
+   * @generated from field: repeated keelson.v1.MemberClients members = 1;
+   */
+  members: MemberClients[];
+
+  /**
+   * The names of the other members, which are down, or run etcd or a release without this method.
+   *
+   * @generated from field: repeated string unheard_members = 2;
+   */
+  unheardMembers: string[];
+};
+
+/**
+ * Describes the message keelson.v1.ClientsResponse.
+ * Use `create(ClientsResponseSchema)` to create a new message.
+ */
+export const ClientsResponseSchema: GenMessage<ClientsResponse> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 40);
+
+/**
+ * The clients of one member.
+ *
+ * @generated from message keelson.v1.MemberClients
+ */
+export type MemberClients = Message<"keelson.v1.MemberClients"> & {
+  /**
+   * The member's name.
+   *
+   * @generated from field: string member = 1;
+   */
+  member: string;
+
+  /**
+   * At most 1000 groups, the largest first.
+   *
+   * @generated from field: repeated keelson.v1.ConnectionGroup groups = 2;
+   */
+  groups: ConnectionGroup[];
+
+  /**
+   * The number of connections that match the filter, including those for which `groups` has no space.
+   *
+   * @generated from field: uint32 connection_count = 3;
+   */
+  connectionCount: number;
+
+  /**
+   * Whether one of the member's threads did not respond, so that its connections are missing.
+   *
+   * @generated from field: bool is_partial = 4;
+   */
+  isPartial: boolean;
+
+  /**
+   * The refusals of the last hour, newest first, and at most 100.
+   *
+   * @generated from field: repeated keelson.v1.RefusedConnections refusals = 5;
+   */
+  refusals: RefusedConnections[];
+};
+
+/**
+ * Describes the message keelson.v1.MemberClients.
+ * Use `create(MemberClientsSchema)` to create a new message.
+ */
+export const MemberClientsSchema: GenMessage<MemberClients> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 41);
+
+/**
+ * The open connections that agree in all of these fields.
+ *
+ * @generated from message keelson.v1.ConnectionGroup
+ */
+export type ConnectionGroup = Message<"keelson.v1.ConnectionGroup"> & {
+  /**
+   * The user of the connection's latest call, apart from lease renewals and health checks. Empty if there is none.
+   *
+   * @generated from field: string user = 1;
+   */
+  user: string;
+
+  /**
+   * Whether several users share the connection, as behind a proxy. `user` is then empty.
+   *
+   * @generated from field: bool is_shared = 2;
+   */
+  isShared: boolean;
+
+  /**
+   * The client's IP address, or "@" on a Unix socket.
+   *
+   * @generated from field: string address = 3;
+   */
+  address: string;
+
+  /**
+   * "HTTP/2", which gRPC uses, or "HTTP/1.1".
+   *
+   * @generated from field: string protocol = 4;
+   */
+  protocol: string;
+
+  /**
+   * @generated from field: bool is_tls = 5;
+   */
+  isTls: boolean;
+
+  /**
+   * Unset if the client presented none.
+   *
+   * @generated from field: keelson.v1.ClientCertificate certificate = 6;
+   */
+  certificate?: ClientCertificate | undefined;
+
+  /**
+   * @generated from field: uint32 count = 7;
+   */
+  count: number;
+};
+
+/**
+ * Describes the message keelson.v1.ConnectionGroup.
+ * Use `create(ConnectionGroupSchema)` to create a new message.
+ */
+export const ConnectionGroupSchema: GenMessage<ConnectionGroup> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 42);
+
+/**
+ * The connections from one address that were refused with the same certificate or, without one, for the same reason.
+ *
+ * @generated from message keelson.v1.RefusedConnections
+ */
+export type RefusedConnections = Message<"keelson.v1.RefusedConnections"> & {
+  /**
+   * @generated from field: string address = 1;
+   */
+  address: string;
+
+  /**
+   * A description for display, such as the error of the TLS handshake.
+   *
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+
+  /**
+   * Unset if the client presented none. It is not verified, so its fields prove nothing.
+   *
+   * @generated from field: keelson.v1.ClientCertificate certificate = 3;
+   */
+  certificate?: ClientCertificate | undefined;
+
+  /**
+   * @generated from field: uint32 count = 4;
+   */
+  count: number;
+
+  /**
+   * The time of the latest refusal.
+   *
+   * @generated from field: int64 time_ms = 5;
+   */
+  timeMs: bigint;
+};
+
+/**
+ * Describes the message keelson.v1.RefusedConnections.
+ * Use `create(RefusedConnectionsSchema)` to create a new message.
+ */
+export const RefusedConnectionsSchema: GenMessage<RefusedConnections> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 43);
+
+/**
+ * @generated from message keelson.v1.ClientCertificate
+ */
+export type ClientCertificate = Message<"keelson.v1.ClientCertificate"> & {
+  /**
+   * The subject's common name.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The serial number in hexadecimal.
+   *
+   * @generated from field: string serial = 2;
+   */
+  serial: string;
+
+  /**
+   * The common name of the CA that issued it.
+   *
+   * @generated from field: string ca = 3;
+   */
+  ca: string;
+
+  /**
+   * @generated from field: int64 expiry_ms = 4;
+   */
+  expiryMs: bigint;
+};
+
+/**
+ * Describes the message keelson.v1.ClientCertificate.
+ * Use `create(ClientCertificateSchema)` to create a new message.
+ */
+export const ClientCertificateSchema: GenMessage<ClientCertificate> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 44);
+
+/**
  * @generated from message keelson.v1.SeriesRequest
  */
 export type SeriesRequest = Message<"keelson.v1.SeriesRequest"> & {
@@ -1855,7 +2091,7 @@ export type SeriesRequest = Message<"keelson.v1.SeriesRequest"> & {
  * Use `create(SeriesRequestSchema)` to create a new message.
  */
 export const SeriesRequestSchema: GenMessage<SeriesRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 39);
+  messageDesc(file_keelson_v1_inspect, 45);
 
 /**
  * @generated from message keelson.v1.SeriesResponse
@@ -1888,7 +2124,7 @@ export type SeriesResponse = Message<"keelson.v1.SeriesResponse"> & {
  * Use `create(SeriesResponseSchema)` to create a new message.
  */
 export const SeriesResponseSchema: GenMessage<SeriesResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 40);
+  messageDesc(file_keelson_v1_inspect, 46);
 
 /**
  * The time series of one metric.
@@ -1922,7 +2158,7 @@ export type Line = Message<"keelson.v1.Line"> & {
  * Use `create(LineSchema)` to create a new message.
  */
 export const LineSchema: GenMessage<Line> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 41);
+  messageDesc(file_keelson_v1_inspect, 47);
 
 /**
  * The setting of a member's --console flag. It does not restrict other clients.
@@ -2215,6 +2451,17 @@ export const Inspect: GenService<{
     methodKind: "server_streaming";
     input: typeof TopRequestSchema;
     output: typeof TopResponseSchema;
+  },
+  /**
+   * Lists the client connections of all members, and those that they have refused recently. It needs the role
+   * keelson:monitor, or root.
+   *
+   * @generated from rpc keelson.v1.Inspect.Clients
+   */
+  clients: {
+    methodKind: "unary";
+    input: typeof ClientsRequestSchema;
+    output: typeof ClientsResponseSchema;
   },
   /**
    * Returns a member's metrics for the last hour or day, as time series.

@@ -135,6 +135,7 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     space: NOT_SERVED,
     slowCalls: NOT_SERVED,
     top: NOT_SERVED,
+    clients: NOT_SERVED,
     series: NOT_SERVED,
   }),
   ...rows(Namespaces, {
