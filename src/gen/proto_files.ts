@@ -1958,6 +1958,8 @@ message Phases {
 message TopRequest {
   // The maximum number of clients, and of keys and prefixes, apart from the remainders. Default: 10, at most 100.
   int64 limit = 1;
+  // Whether each IP address of a user is a client of its own.
+  bool by_address = 2;
 }
 
 message TopResponse {
@@ -1972,8 +1974,11 @@ message TopResponse {
   bool is_estimate = 4;
   // The number of the cluster's members.
   uint32 member_count = 5;
-  // The names of the members whose load is missing, because they are down, or run etcd.
+  // The names of the members whose load is missing, because they are down, or run etcd. With \`by_address\`, those that
+  // run 0.11.0 are missing too.
   repeated string unheard_members = 6;
+  // Whether \`clients\` is split by address. A member of 0.11.0 ignores that request.
+  bool is_by_address = 7;
 }
 
 // What the name of a Load is.
@@ -2006,6 +2011,8 @@ message Load {
   double events = 7;
   // The reads and writes that failed with an error.
   double refusals = 8;
+  // With \`by_address\`, the IP address of a user.
+  string address = 9;
 }
 
 message ClientsRequest {

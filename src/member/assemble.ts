@@ -147,7 +147,7 @@ export function assemble(
     state: () => metrics.state(),
     revisionAt: (ms) => serving.revisionAt(ms),
     series: (isDay) => metrics.series(isDay),
-    load: () => load.measure(),
+    load: (isByAddress) => load.measure(isByAddress),
     clients: (filter) => clients(filter),
     capacity: (report) => capacity.peers.respond(report),
     tokens: (request) => tokens.respond(request),

@@ -273,8 +273,9 @@ export class Member implements MemberDatabase {
   }
 
   /** Measures which clients and keys load a member. */
-  loadOf(id: bigint): Promise<TopResponse | undefined> {
-    return id === this.id ? this.#parts.load.measure() : this.#parts.cluster.peerClient.load(id, LOAD_WINDOW_MS);
+  loadOf(id: bigint, isByAddress: boolean): Promise<TopResponse | undefined> {
+    const { load, cluster: { peerClient } } = this.#parts;
+    return id === this.id ? load.measure(isByAddress) : peerClient.load(id, LOAD_WINDOW_MS, isByAddress);
   }
 
   /** Lists a member's clients. See keelson.v1.ClientsRequest for `filter`. */

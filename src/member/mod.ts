@@ -168,6 +168,7 @@ export {
   type Figures,
   figuresOf,
   folderOf,
+  instanceSubject,
   LOAD_COLUMNS,
   type LoadMeter,
   loadOf,

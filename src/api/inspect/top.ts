@@ -38,18 +38,19 @@ const ROUNDING_SHARE = 1e-9;
 type Top = MessageInitShape<typeof TopResponseSchema>;
 
 export async function* top(
-  { limit }: TopRequest,
+  { limit, byAddress }: TopRequest,
   { member, call }: { readonly member: Member; readonly call: ResponseStream },
 ): AsyncGenerator<Top> {
   const rowCount = limit > 0n ? Math.min(Number(limit), ROWS_MAX) : ROWS_DEFAULT;
   call.sendHeaders();
   while (!call.isClosed) {
     const { members } = member;
-    const { heard, unheardMembers } = await askAll(members, (id) => member.loadOf(id));
+    const { heard, unheardMembers } = await askAll(members, (id) => member.loadOf(id, byAddress));
     yield {
       ...topOf(heard.map(({ report }) => report), rowCount),
       memberCount: members.length,
       unheardMembers,
+      isByAddress: byAddress,
     };
     // A member that is not in its own list measures nothing, so this loop would never wait.
     if (!members.some(({ id }) => id === member.id)) return;

@@ -25,7 +25,7 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
-import { clientOf, userSubject } from "../client_name.ts";
+import { clientOf, userAt } from "../client_name.ts";
 import type { EitherCall, ServiceMethod } from "../service.ts";
 
 /** A request of this size is sampled with the lists. */
@@ -55,7 +55,9 @@ export function withLoadCounting(methods: readonly ServiceMethod[], meter: LoadM
     const handleCounted = (call: EitherCall, request: Uint8Array, caller: Caller, weight: number) => {
       const sampleOf = (client: Subject) => new CallSample(meter, client, keysOf(method, request), weight);
       const ofCaller = sampleOf(clientOf(call, caller));
-      const sample = isLogin ? loginSample(ofCaller, sampleOf(loginUserOf(method, request)), request.length) : ofCaller;
+      const sample = isLogin
+        ? loginSample(ofCaller, sampleOf(userAt(call, loginUserOf(method, request))), request.length)
+        : ofCaller;
       if (!isLogin) sample.count({ [isWrite(method, request) ? "writes" : "reads"]: 1, bytes: request.length });
       try {
         const handled = method.kind === "unary"
@@ -97,8 +99,8 @@ function keysOf({ audit, kind }: ServiceMethod, request: Uint8Array): Subject[] 
   return [...subjects];
 }
 
-function loginUserOf({ audit }: ServiceMethod, request: Uint8Array): Subject {
-  return userSubject(String(attempt(() => audit?.(request), RpcError)?.about?.user ?? ""));
+function loginUserOf({ audit }: ServiceMethod, request: Uint8Array): string {
+  return String(attempt(() => audit?.(request), RpcError)?.about?.user ?? "");
 }
 
 interface Sample {

@@ -1,5 +1,6 @@
 /** Turns the responses of Inspect.Top into text. */
 
+import { utf8 } from "../../base/bytes.ts";
 import { keyText, withVisibleBlanks } from "../../base/text/key_text.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { Load, TopResponse } from "../messages/mod.ts";
@@ -15,21 +16,24 @@ export function loadCells({ reads, writes, bytes, watchers, events, refusals }: 
 }
 
 /** Returns a load's name, whatever bytes it has. A prefix ends in "*". */
-export function loadName({ kind, name }: Load): string {
+export function loadName({ kind, name, address }: Load): string {
   const text = withVisibleBlanks(keyText(name));
   if (LOAD_KINDS[kind] === "otherClients") return "(other clients)";
-  if (LOAD_KINDS[kind] === "user") return `user ${text}`;
+  if (LOAD_KINDS[kind] === "user") return `user ${text}${address && ` at ${keyText(utf8(address))}`}`;
   if (LOAD_KINDS[kind] !== "prefix") return text.replace(/\*$/, "\\x2a");
   return text === "" ? "(other keys)" : `${text}*`;
 }
 
 /** Says which members were measured, and how. */
-export function loadScope({ member_count: count, unheard_members: unheard, is_estimate }: TopResponse): string {
+export function loadScope(response: TopResponse): string {
+  const { member_count: count, unheard_members: unheard, is_estimate, is_by_address } = response;
   const members = `${count} ${count === 1 ? "member" : "members"}`;
-  const names = unheard.map((name) => keyText(new TextEncoder().encode(name))).join(", ");
+  const names = unheard.map((name) => keyText(utf8(name))).join(", ");
   const scope = unheard.length === 0
     ? members
-    : `${count - unheard.length} of ${members}; no figures from ${names} (down, or etcd)`;
+    : `${count - unheard.length} of ${members}; no figures from ${names} (${
+      is_by_address ? "down, etcd, or 0.11.0" : "down, or etcd"
+    })`;
   return `Load of ${scope}.${is_estimate ? " The figures are estimates from a sample." : ""}`;
 }
 

@@ -207,8 +207,9 @@ export class PeerClient {
   }
 
   /** Asks a member to measure the load of its clients, which takes it `windowMs`. */
-  async load(to: bigint, windowMs: number): Promise<TopResponse | undefined> {
-    return read(TopResponseSchema, await this.#ask(to, ENDPOINTS.load, windowMs + PEER_STATE_MS_MAX));
+  async load(to: bigint, windowMs: number, isByAddress: boolean): Promise<TopResponse | undefined> {
+    const endpoint = isByAddress ? ENDPOINTS.loadByAddress : ENDPOINTS.load;
+    return read(TopResponseSchema, await this.#ask(to, endpoint, windowMs + PEER_STATE_MS_MAX));
   }
 
   /** Asks a member for its clients. It may first have to wait for one of its threads. */

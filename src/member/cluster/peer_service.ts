@@ -95,7 +95,7 @@ export interface PeerServiceParts
   /** Returns this member's state for status reports. */
   readonly state: () => MessageShape<typeof MemberStateSchema>;
   readonly series: (isDay: boolean) => MessageInitShape<typeof SeriesResponseSchema>;
-  readonly load: () => Promise<TopResponse>;
+  readonly load: (isByAddress: boolean) => Promise<TopResponse>;
   readonly clients: (filter: string) => Promise<MemberClients>;
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   /** Takes a peer's report of its capacity, and returns this member's. */
@@ -145,7 +145,8 @@ export class PeerService {
       database: (request) => this.#serveData(() => this.#sendDatabase(request)),
       state: () => protobufResponse(MemberStateSchema, this.#parts.state()),
       series: ({ path }) => protobufResponse(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY))),
-      load: async () => protobufResponse(TopResponseSchema, await parts.load()),
+      load: async () => protobufResponse(TopResponseSchema, await parts.load(false)),
+      loadByAddress: async () => protobufResponse(TopResponseSchema, await parts.load(true)),
       clients: (request) => this.#clients(request),
       revisionAt: (request) => this.#revisionAt(request),
       capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),

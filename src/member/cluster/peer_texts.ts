@@ -24,6 +24,8 @@ export const ENDPOINTS = {
   series: get("/keelson/series"),
   /** Responds with a keelson.v1.TopResponse once the member has measured its load. */
   load: get("/keelson/v1/load"),
+  /** It is a path of its own, since 0.11.0 would ignore a query. */
+  loadByAddress: get("/keelson/v1/load-by-address"),
   /** Responds to a keelson.v1.ClientsRequest with this member's MemberClients. */
   clients: post("/keelson/v1/clients", PROTOBUF_TYPE),
   /** Looks up the revision at a given time. The request body is a RevisionAtRequest. */

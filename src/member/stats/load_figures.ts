@@ -1,5 +1,6 @@
 /** The figures that `keelson top` shows of a client or of some keys, and the names under which keys are counted. */
 
+import { clientAddress } from "../../transport/admission/mod.ts";
 import { latin1 } from "../../base/bytes.ts";
 
 /** See keelson.v1.Load. If there are too few rows for all columns, the earlier ones are preferred. */
@@ -8,7 +9,7 @@ export type Figures = Record<typeof LOAD_COLUMNS[number], number>;
 
 /** Who or what a load is counted for: a letter for its kind, and then its name with one character for each byte. */
 export type Subject = `${SubjectKind}${string}`;
-export const SubjectKind = { USER: "u", ADDRESS: "a", KEY: "k", PREFIX: "p" } as const;
+export const SubjectKind = { USER: "u", ADDRESS: "a", INSTANCE: "i", KEY: "k", PREFIX: "p" } as const;
 export type SubjectKind = typeof SubjectKind[keyof typeof SubjectKind];
 
 export const ALL_KEYS: Subject = SubjectKind.PREFIX;
@@ -37,6 +38,26 @@ export function figuresOf(table: Map<Subject, Figures>, subject: Subject): Figur
   let figures = table.get(subject);
   if (figures === undefined) table.set(subject, figures = noFigures());
   return figures;
+}
+
+/** Names the client at one IP address. `user` has one character for each byte, and is empty if there is none. */
+export function instanceSubject(user: string, address: string): Subject {
+  return `${SubjectKind.INSTANCE}${address} ${user}`;
+}
+
+export function instanceOf(subject: Subject): { readonly user: string; readonly address: string } | undefined {
+  if (subject[0] !== SubjectKind.INSTANCE) return undefined;
+  const end = subject.indexOf(" ");
+  return { address: subject.slice(1, end), user: subject.slice(end + 1) };
+}
+
+/** Returns the client to which an instance belongs: its user, or else its address as the client limits see it. */
+export function wholeClientOf(subject: Subject): Subject {
+  const instance = instanceOf(subject);
+  if (instance === undefined) return subject;
+  const { user, address } = instance;
+  if (user !== "") return `${SubjectKind.USER}${user}`;
+  return `${SubjectKind.ADDRESS}${clientAddress(address.includes(":") ? `[${address}]` : address)}`;
 }
 
 /** Returns the key, or the longest prefix of all keys in the range. So each page of a list counts for its prefix. */

@@ -17,18 +17,21 @@ import {
   type Figures,
   figuresOf,
   folderOf,
+  instanceOf,
+  instanceSubject,
   LOAD_COLUMNS,
   noFigures,
   type Subject,
   SubjectKind,
   subjectOfKeys,
+  wholeClientOf,
 } from "./load_figures.ts";
 import { evenSample, LoadSampler } from "./load_sampler.ts";
 
 /** A member reports this many clients, and as many keys and prefixes: the largest of each column. */
 const REPORTED_COUNT = 300;
 
-const KINDS: Readonly<Record<SubjectKind, LoadKind>> = {
+const KINDS: Readonly<Partial<Record<SubjectKind, LoadKind>>> = {
   [SubjectKind.USER]: LoadKind.USER,
   [SubjectKind.ADDRESS]: LoadKind.ADDRESS,
   [SubjectKind.KEY]: LoadKind.KEY,
@@ -80,9 +83,13 @@ export class LoadWindow {
   }
 
   /** Returns rates. Unlike in the response to a client, a prefix's figures include those of all that is below it. */
-  report(seconds: number): TopResponse {
+  report(seconds: number, isByAddress: boolean = false): TopResponse {
     const total = noFigures();
-    for (const figures of this.#clients.values()) addFigures(total, figures);
+    const clients = new Map<Subject, Figures>();
+    for (const [subject, figures] of this.#clients) {
+      addFigures(total, figures);
+      addFigures(figuresOf(clients, isByAddress ? subject : wholeClientOf(subject)), figures);
+    }
     const tree = new Map<Subject, Figures>();
     for (const [subject, figures] of this.#keys) {
       for (let at: Subject | undefined = subject; at !== undefined; at = folderOf(at)) {
@@ -94,7 +101,8 @@ export class LoadWindow {
     const samplers = [this.smallCalls, this.largeCalls, this.responses];
     return create(TopResponseSchema, {
       total: ratesOf(total, seconds),
-      clients: loadsOf(this.#clients),
+      clients: loadsOf(clients),
+      isByAddress,
       keys: loadsOf(tree),
       isEstimate: this.#hasSkippedWatchers || samplers.some(({ isSampling }) => isSampling),
     });
@@ -107,23 +115,29 @@ export class LoadMeter {
   /** A watch stream is in this set while it is open. */
   readonly streams: Set<MeteredStream> = new Set();
   readonly #clock: Clock;
-  #measuring: Promise<TopResponse> | undefined = undefined;
+  #measuring: Promise<(isByAddress: boolean) => TopResponse> | undefined = undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Resolves within LOAD_WINDOW_MS. All who ask meanwhile share one measurement. */
-  measure(): Promise<TopResponse> {
-    return this.#measuring ??= new Promise((resolve) => {
+  async measure(isByAddress: boolean): Promise<TopResponse> {
+    this.#measuring ??= new Promise((resolve) => {
       const window = this.window = new LoadWindow();
       const startMs = this.#clock.monotonicMs();
       this.#clock.after(LOAD_WINDOW_MS, () => {
         this.window = this.#measuring = undefined;
         window.countWatchers(this.streams);
-        resolve(window.report((this.#clock.monotonicMs() - startMs) / 1000));
+        const seconds = (this.#clock.monotonicMs() - startMs) / 1000;
+        const reports = new Map<boolean, TopResponse>();
+        resolve((isSplit) => {
+          if (!reports.has(isSplit)) reports.set(isSplit, window.report(seconds, isSplit));
+          return reports.get(isSplit)!;
+        });
       });
     });
+    return (await this.#measuring)(isByAddress);
   }
 }
 
@@ -146,6 +160,12 @@ export function busiestOf(table: Map<Subject, Figures>, count: number): [Subject
 }
 
 export function loadOf(subject: Subject, figures: Figures): Load {
+  const instance = instanceOf(subject);
+  if (instance !== undefined) {
+    const { user, address } = instance;
+    if (user === "") return loadOf(`${SubjectKind.ADDRESS}${address}`, figures);
+    return { ...loadOf(`${SubjectKind.USER}${user}`, figures), address };
+  }
   return create(LoadSchema, {
     kind: KINDS[subject[0] as SubjectKind],
     name: bytesFromLatin1(subject.slice(1)),
@@ -154,7 +174,8 @@ export function loadOf(subject: Subject, figures: Figures): Load {
 }
 
 /** Returns undefined for a kind of a later release. */
-export function subjectOf({ kind, name }: Load): Subject | undefined {
+export function subjectOf({ kind, name, address }: Load): Subject | undefined {
+  if (address !== "") return instanceSubject(latin1(name), address);
   const letter = Object.values(SubjectKind).find((one) => KINDS[one] === kind);
   return letter && `${letter}${latin1(name)}`;
 }

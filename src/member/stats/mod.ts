@@ -16,6 +16,7 @@ export {
   type Figures,
   figuresOf,
   folderOf,
+  instanceSubject,
   LOAD_COLUMNS,
   noFigures,
   type Subject,

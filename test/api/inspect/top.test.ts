@@ -6,7 +6,7 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Inspect, type Load, LoadKind, TopResponseSchema } from "../../../src/gen/keelson/v1/inspect_pb.ts";
-import { noFigures, subjectOfKeys } from "../../../src/member/mod.ts";
+import { instanceSubject, noFigures, subjectOfKeys } from "../../../src/member/mod.ts";
 import { LoadWindow } from "../../../src/member/stats/load_meter.ts";
 import { startStream, startUnary, type StreamMethod, type UnaryMethod } from "../../../src/transport/rpc/call/local.ts";
 import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
@@ -160,4 +160,32 @@ test("the messages on streams that are older than the measurement are counted", 
   const { total, keys } = (await measured.next())!;
   expect(total).toMatchObject({ writes: 5, reads: 2 });
   expect(keys.map((row) => [nameOf(row), row.reads])).toEqual([["a", 2]]);
+});
+
+test("the instances of a user are one client, unless they are split by address", () => {
+  const window = new LoadWindow();
+  const instances = [["a b", "10.0.0.1"], ["a b", "2001:db8::1"], ["", "2001:db8::1"], ["", "2001:db8::2"]];
+  instances.forEach(([user, address], i) =>
+    window.count(instanceSubject(user, address), [], { ...noFigures(), writes: 1 }, 4 - i)
+  );
+  const rowsOf = (isByAddress: boolean) => {
+    const report = window.report(1, isByAddress);
+    const { clients } = create(TopResponseSchema, topOf([report, report], 10));
+    return clients.map(({ name, address, writes }) => [new TextDecoder().decode(name), address, writes]);
+  };
+  expect(rowsOf(false)).toEqual([["a b", "", 14], ["2001:db8:0:0::", "", 6]]);
+  expect(rowsOf(true)).toEqual([
+    ["a b", "10.0.0.1", 8],
+    ["a b", "2001:db8::1", 6],
+    ["2001:db8::1", "", 4],
+    ["2001:db8::2", "", 2],
+  ]);
+});
+
+test("every member splits its load by address on request", async () => {
+  const cluster = await SimulatedCluster.start(2);
+  const leader = await cluster.untilLeader();
+  const [other] = cluster.others(leader);
+  const asked = [false, true].map((isByAddress) => leader.running.loadOf(other.running.id, isByAddress));
+  expect((await cluster.wait(Promise.all(asked))).map((report) => report?.isByAddress)).toEqual([false, true]);
 });

@@ -181,6 +181,11 @@ test("top prints once without a terminal, with a watched prefix and a key whose 
   expect(await ctl("top", "--limit=0")).toMatchObject({ out: "", error: expect.stringContaining("1 and 100") });
 }, 30_000);
 
+test("top --by takes only user and address", async () => {
+  expect(await ctl("top", "--by=address")).toMatchObject({ code: 0, out: expect.stringContaining("Load of 1 member") });
+  expect(await ctl("top", "--by=key")).toMatchObject({ out: "", error: expect.stringContaining("user or address") });
+}, 30_000);
+
 test("top uses the Keelson member among endpoints that lack its method", async () => {
   const other = createServer().on("stream", (stream: ServerHttp2Stream) => {
     stream.respond({ ":status": 200, "content-type": "application/grpc", "grpc-status": "12" }, { endStream: true });

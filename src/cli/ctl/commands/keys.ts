@@ -268,8 +268,15 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
   description: "Shows the clients and keys that load the members most, every 2 seconds until Ctrl-C. Without a\n" +
     "terminal, or with -w json, it prints once. A prefix ends in *, and its row leaves out the rows below\n" +
     "it. It needs the role keelson:monitor, or root.",
-  examples: ["top", "top --once --limit 30"],
+  examples: ["top", "top --once --limit 30", "top --by address"],
   flags: [
+    {
+      name: "by",
+      kind: "string",
+      defaultValue: "user",
+      completes: ["user", "address"],
+      usage: "what a client is: a user, or each address of a user (user, address)",
+    },
     { name: "limit", kind: "uint64", defaultValue: 10n, usage: "rows of each table, at most 100" },
     { name: "once", kind: "bool", usage: "print one measurement, also on a terminal" },
   ],

@@ -2,12 +2,13 @@
 
 import { keyText } from "../../../base/text/key_text.ts";
 import { LOAD_KINDS, LOAD_TITLES, loadCells, loadName, loadScope } from "../../../client/inspect/mod.ts";
-import { Inspect, type Load, type TopResponse } from "../../../client/messages/mod.ts";
+import { Inspect, type Load, type TopRequest, type TopResponse } from "../../../client/messages/mod.ts";
 import { EtcdError } from "../../../client/mod.ts";
 import { explain, type Session } from "../../../connection/mod.ts";
 import { pause, timeoutSignal } from "../../../io/system/clock/mod.ts";
 import {
   badArguments,
+  badFeature,
   CommandError,
   type Console,
   ExitCode,
@@ -29,31 +30,47 @@ export async function top(invocation: Invocation): Promise<void> {
   const { console, flags } = invocation;
   const limit = flags.integer("limit");
   if (limit < 1n || limit > ROWS_MAX) throw badArguments(`--limit must be between 1 and ${ROWS_MAX}`);
+  const by = flags.string("by");
+  if (by !== "user" && by !== "address") throw badArguments("--by must be user or address");
+  const request = { limit, by_address: by === "address" };
   const session = await openListing(invocation);
   const keelson = new KeelsonEndpoints(session, "its metrics count the calls of all clients together");
-  const first = await session.checked(keelson.call((one) => measure(one, limit)), ExitCode.ERROR, undefined, "monitor");
+  const first = await session.checked(
+    keelson.call((one) => measure(one, request)),
+    ExitCode.ERROR,
+    undefined,
+    "monitor",
+  );
   if (session.display.format === "json") console.out(`${harmlessJson(jsonOf(first))}\n`);
   else if (!console.isOutputTerminal || flags.boolean("once")) console.out(screenOf(first));
-  else await follow(keelson, console, limit, first);
+  else await follow(keelson, console, request, first);
 }
 
 /** Each measurement is a call of its own, so that it fails over and has a time limit like any other. */
-async function measure({ caller, settings }: Session, limit: bigint, stop?: AbortSignal): Promise<TopResponse> {
+async function measure({ caller, settings }: Session, request: TopRequest, stop?: AbortSignal): Promise<TopResponse> {
   const timeout = timeoutSignal(MEASURING_MS_MAX + settings.commandTimeoutMs);
   const signal = stop === undefined ? timeout : AbortSignal.any([timeout, stop]);
-  for await (const response of caller.stream(Inspect.top, { limit }, { signal })) return response;
+  for await (const response of caller.stream(Inspect.top, request, { signal })) {
+    if (response.is_by_address === request.by_address) return response;
+    throw badFeature("--by address needs a newer member than 0.11.0; pass one in --endpoints");
+  }
   throw failed("the member sent no figures");
 }
 
 /** Refreshes the screen until Ctrl-C, even while the cluster is unreachable. */
-async function follow(keelson: KeelsonEndpoints, console: Console, limit: bigint, first: TopResponse): Promise<void> {
+async function follow(
+  keelson: KeelsonEndpoints,
+  console: Console,
+  request: TopRequest,
+  first: TopResponse,
+): Promise<void> {
   using interruption = new Interruption(console);
   const { signal } = interruption;
   console.out(ENTER_SCREEN + inPlace(screenOf(first)));
   try {
     while (!signal.aborted) {
       try {
-        console.out(inPlace(screenOf(await keelson.call((one) => measure(one, limit, signal)))));
+        console.out(inPlace(screenOf(await keelson.call((one) => measure(one, request, signal)))));
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError || error instanceof CommandError)) throw error;
@@ -90,7 +107,12 @@ function jsonOf({ clients, keys, total, is_estimate, member_count, unheard_membe
     eventsPerSecond: round(events),
     refusalsPerSecond: round(refusals),
   });
-  const rowOf = (load: Load): object => ({ kind: LOAD_KINDS[load.kind], name: keyText(load.name), ...figuresOf(load) });
+  const rowOf = (load: Load): object => ({
+    kind: LOAD_KINDS[load.kind],
+    name: keyText(load.name),
+    address: load.address || undefined,
+    ...figuresOf(load),
+  });
   return {
     clients: clients.map(rowOf),
     keys: keys.map(rowOf),

@@ -886,6 +886,7 @@ export type Phases = Of<typeof Phases>;
 
 export const TopRequest = /* @__PURE__ */ schema("TopRequest", () => ({
   limit: int64(1),
+  by_address: bool(2),
 }));
 export type TopRequest = Of<typeof TopRequest>;
 
@@ -896,6 +897,7 @@ export const TopResponse = /* @__PURE__ */ schema("TopResponse", () => ({
   is_estimate: bool(4),
   member_count: uint32(5),
   unheard_members: repeated(string(6)),
+  is_by_address: bool(7),
 }));
 export type TopResponse = Of<typeof TopResponse>;
 
@@ -908,6 +910,7 @@ export const Load = /* @__PURE__ */ schema("Load", () => ({
   watchers: double(6),
   events: double(7),
   refusals: double(8),
+  address: string(9),
 }));
 export type Load = Of<typeof Load>;
 
