@@ -1448,6 +1448,11 @@ service Inspect {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
+  // Returns the clients that last renewed some leases, at any member. It needs the role keelson:monitor, or root.
+  rpc LastRenewals(LastRenewalsRequest) returns (LastRenewalsResponse) {
+    option (keelson.options.v1.client) = {repeatable: true};
+    option (keelson.options.v1.gateway) = {};
+  }
   // Returns a member's metrics for the last hour or day, as time series.
   rpc Series(SeriesRequest) returns (SeriesResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
@@ -2077,6 +2082,31 @@ message ClientCertificate {
   // The common name of the CA that issued it.
   string ca = 3;
   int64 expiry_ms = 4;
+}
+
+message LastRenewalsRequest {
+  // The IDs of the leases. Only the first 1000 are looked up.
+  repeated int64 ids = 1;
+}
+
+message LastRenewalsResponse {
+  // One item for each lease whose renewal a member remembers. A member forgets them when it restarts.
+  repeated LastRenewal renewals = 1;
+  // The names of the members that did not respond. They may have seen later renewals.
+  repeated string unheard_members = 2;
+}
+
+message LastRenewal {
+  // The ID of the lease.
+  int64 id = 1;
+  // Empty if the client was not authenticated.
+  string user = 2;
+  // The client's IP address, or "@" on a Unix socket.
+  string address = 3;
+  // The name of the member to which the client sent the renewal.
+  string member = 4;
+  // How long ago that was.
+  int64 age_ms = 5;
 }
 
 message SeriesRequest {

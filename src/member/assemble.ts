@@ -149,6 +149,7 @@ export function assemble(
     series: (isDay) => metrics.series(isDay),
     load: (isByAddress) => load.measure(isByAddress),
     clients: (filter) => clients(filter),
+    lastRenewals: (ids) => facade.leases.lastRenewals(ids),
     capacity: (report) => capacity.peers.respond(report),
     tokens: (request) => tokens.respond(request),
     makeSpace: () => database.space.reclaim(),

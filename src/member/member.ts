@@ -4,6 +4,7 @@ import { Applier } from "../state/apply/mod.ts";
 import type { Histogram } from "../base/histogram.ts";
 import type { WireWriter } from "../base/varint.ts";
 import {
+  type LastRenewalsResponse,
   type MemberClients,
   type MemberState,
   MemberStateSchema,
@@ -281,6 +282,12 @@ export class Member implements MemberDatabase {
   /** Lists a member's clients. See keelson.v1.ClientsRequest for `filter`. */
   clientsOf(id: bigint, filter: string): Promise<MemberClients | undefined> {
     return id === this.id ? this.#parts.clients(filter) : this.#parts.cluster.peerClient.clients(id, filter);
+  }
+
+  /** Returns the last renewals of some leases by the clients of one member. */
+  async lastRenewalsAt(id: bigint, leaseIds: bigint[]): Promise<LastRenewalsResponse | undefined> {
+    const { peerClient } = this.#parts.cluster;
+    return id === this.id ? this.facade.leases.lastRenewals(leaseIds) : await peerClient.lastRenewals(id, leaseIds);
   }
 
   /** Writes the header of a response that is not about the keyspace, as field 1: it has no revision. */

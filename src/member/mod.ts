@@ -151,7 +151,7 @@ export {
 export { NAME_SIZE_MAX, type Permission, PermissionType } from "../state/auth/mod.ts";
 export { OldRequestError } from "../state/apply/mod.ts";
 export { LEASE_COST } from "../state/keyspace/mod.ts";
-export type { LeaseListing, LeaseStatus } from "../state/lease/mod.ts";
+export type { LeaseListing, LeaseStatus, Renewer } from "../state/lease/mod.ts";
 export {
   LentMessage,
   type WatchBody,

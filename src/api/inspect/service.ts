@@ -8,6 +8,7 @@ import { implement } from "../implement.ts";
 import { askAll } from "./all_members.ts";
 import type { ClusterEvents } from "./events.ts";
 import { history, listFolder, listLeases } from "./keys.ts";
+import { lastRenewals } from "./last_renewals.ts";
 import { search, space } from "./long.ts";
 import { Overviews } from "./overview.ts";
 import { LongOperations } from "./progress.ts";
@@ -88,6 +89,7 @@ export const inspectService = implement(Inspect, setUp, {
       return { members: heard.map(({ name, report }) => ({ ...report, member: name })), unheardMembers };
     },
   },
+  lastRenewals: { ...LOCAL_READ, access: "monitor", handle: lastRenewals },
   series: {
     ...LOCAL_READ,
     access: "user",

@@ -1,8 +1,9 @@
+import { remoteHost } from "../../base/addresses.ts";
 import type { Handles } from "../../base/handles.ts";
 import { WireWriter } from "../../base/varint.ts";
 import type { LeaseKeepAliveRequest } from "../../gen/etcdserverpb/lease_pb.ts";
 import { LeaseKeepAliveResponseField } from "../../gen/fields/etcdserverpb.ts";
-import type { StateFacade } from "../../member/mod.ts";
+import { clientNameOf, type Renewer, type StateFacade } from "../../member/mod.ts";
 import type { StreamCall } from "../../transport/rpc/call/mod.ts";
 import type { ApiMetrics } from "../api_metrics.ts";
 import { fromRead } from "../errors.ts";
@@ -30,6 +31,7 @@ export function keepAlive(onRequest: OnRequest<LeaseKeepAliveRequest>, context: 
   let isBlocked = false;
   let isPaused = false;
   let isHalfClosed = false;
+  let renewer: Renewer | undefined;
   // Keeps the responses in request order. Renewing an expired lease takes longer, and later responses wait here.
   let queue: { bytes: Uint8Array | undefined }[] = [];
 
@@ -59,6 +61,8 @@ export function keepAlive(onRequest: OnRequest<LeaseKeepAliveRequest>, context: 
     facade.leases.renew(caller, ID, (ttl, error) => {
       waitingCount--;
       if (error !== undefined) return fail(call, fromRead(error));
+      renewer ??= { user: clientNameOf(caller), address: remoteHost(call.peer) };
+      if (ttl > 0) facade.leases.noteRenewal(ID, renewer);
       writer.integerField(LeaseKeepAliveResponseField.TTL, ttl);
       response.bytes = writer.view();
       flush();

@@ -26,6 +26,7 @@ export interface ClusterLinks
       | "series"
       | "load"
       | "clients"
+      | "lastRenewals"
       | "revisionAt"
       | "capacity"
       | "tokens"

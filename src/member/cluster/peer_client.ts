@@ -11,6 +11,9 @@ import { parseObject } from "../../base/text/json_text.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import {
   ClientsRequestSchema,
+  LastRenewalsRequestSchema,
+  type LastRenewalsResponse,
+  LastRenewalsResponseSchema,
   type MemberClients,
   MemberClientsSchema,
   MemberStateSchema,
@@ -216,6 +219,12 @@ export class PeerClient {
   async clients(to: bigint, filter: string): Promise<MemberClients | undefined> {
     const body = toBinary(ClientsRequestSchema, create(ClientsRequestSchema, { filter }));
     return read(MemberClientsSchema, await this.#ask(to, ENDPOINTS.clients, CENSUS_MS_MAX + PEER_STATE_MS_MAX, body));
+  }
+
+  /** Asks a member which of its clients have last renewed some leases. */
+  async lastRenewals(to: bigint, ids: bigint[]): Promise<LastRenewalsResponse | undefined> {
+    const body = toBinary(LastRenewalsRequestSchema, create(LastRenewalsRequestSchema, { ids }));
+    return read(LastRenewalsResponseSchema, await this.#ask(to, ENDPOINTS.lastRenewals, PEER_STATE_MS_MAX, body));
   }
 
   /** Asks a member for the revisions that it has recorded around a time in milliseconds since 1970. */

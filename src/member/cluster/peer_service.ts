@@ -18,6 +18,9 @@ import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../..
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../gen/leasepb/lease_pb.ts";
 import {
   ClientsRequestSchema,
+  LastRenewalsRequestSchema,
+  type LastRenewalsResponse,
+  LastRenewalsResponseSchema,
   type MemberClients,
   MemberClientsSchema,
   MemberStateSchema,
@@ -97,6 +100,7 @@ export interface PeerServiceParts
   readonly series: (isDay: boolean) => MessageInitShape<typeof SeriesResponseSchema>;
   readonly load: (isByAddress: boolean) => Promise<TopResponse>;
   readonly clients: (filter: string) => Promise<MemberClients>;
+  readonly lastRenewals: (ids: readonly bigint[]) => LastRenewalsResponse;
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   /** Takes a peer's report of its capacity, and returns this member's. */
   readonly capacity: (report: Uint8Array) => Uint8Array;
@@ -148,6 +152,7 @@ export class PeerService {
       load: async () => protobufResponse(TopResponseSchema, await parts.load(false)),
       loadByAddress: async () => protobufResponse(TopResponseSchema, await parts.load(true)),
       clients: (request) => this.#clients(request),
+      lastRenewals: (request) => this.#lastRenewals(request),
       revisionAt: (request) => this.#revisionAt(request),
       capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),
       tokens: (request) => this.#tokens(request),
@@ -173,6 +178,12 @@ export class PeerService {
     const request = readRequest(ClientsRequestSchema, peerRequest);
     if ("status" in request) return request;
     return protobufResponse(MemberClientsSchema, await this.#parts.clients(request.filter));
+  }
+
+  #lastRenewals(peerRequest: PeerRequest): PeerResponse {
+    const request = readRequest(LastRenewalsRequestSchema, peerRequest);
+    if ("status" in request) return request;
+    return protobufResponse(LastRenewalsResponseSchema, this.#parts.lastRenewals(request.ids));
   }
 
   #revisionAt(peerRequest: PeerRequest): PeerResponse {

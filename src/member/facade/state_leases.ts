@@ -1,9 +1,11 @@
+import { create } from "@bufbuild/protobuf";
+import { type LastRenewalsResponse, LastRenewalsResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { jobOf, type Steps } from "../../base/steps.ts";
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import type { LeaseListing, LeaseStatus } from "../../state/lease/mod.ts";
+import type { LeaseListing, LeaseStatus, Renewer } from "../../state/lease/mod.ts";
 import {
   type Caller,
   type Common,
@@ -54,6 +56,23 @@ export class StateLeases {
       if (denied === undefined) duties.renewLease(id, settle, call);
       else settle(0, denied);
     });
+  }
+
+  /** Remembers the client of a successful renewal, for `lastRenewals`. */
+  noteRenewal(id: bigint, renewer: Renewer): void {
+    const { replica, clock } = this.#parts;
+    replica.keyspace.lessor.noteRenewal(id, renewer, clock.monotonicMs());
+  }
+
+  /** Returns the last renewals of these leases by this member's own clients. */
+  lastRenewals(ids: readonly bigint[]): LastRenewalsResponse {
+    const { replica, clock } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const renewals = ids.flatMap((id) => {
+      const last = replica.keyspace.lessor.lastRenewal(id);
+      return last === undefined ? [] : [{ id, ...last.renewer, ageMs: BigInt(Math.round(nowMs - last.atMs)) }];
+    });
+    return create(LastRenewalsResponseSchema, { renewals });
   }
 
   /**

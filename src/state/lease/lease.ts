@@ -18,6 +18,19 @@ export interface Cover {
   isComplete: boolean;
 }
 
+/** The client that sends renewals on one stream. */
+export interface Renewer {
+  /** Empty if the client is not authenticated. */
+  readonly user: string;
+  readonly address: string;
+}
+
+export interface ClientRenewal {
+  renewer: Renewer;
+  /** The time on the monotonic clock. */
+  atMs: number;
+}
+
 /**
  * One granted lease: the same on every member after the same entries, and saved with the state. Only the primary knows
  * when it expires (schedule.ts).
@@ -38,6 +51,8 @@ export class Lease {
   isRevoking = false;
   /** The cached permission check, which is local to this process. See `Lessor.beginCover`. */
   cover: Cover | undefined = undefined;
+  /** The last renewal by a client of this member. It is local to this process, and ends with the lease. */
+  clientRenewal: ClientRenewal | undefined = undefined;
 
   constructor(id: bigint, ttl: number, remainingTtl: number, slot: number) {
     this.id = id;

@@ -1,6 +1,14 @@
 import { assert } from "../../base/assert.ts";
 import { Attachments } from "./attachments.ts";
-import { type Cover, type CoveringKeys, type Lease, LEASE_TTL_MAX, NO_LEASE } from "./lease.ts";
+import {
+  type ClientRenewal,
+  type Cover,
+  type CoveringKeys,
+  type Lease,
+  LEASE_TTL_MAX,
+  NO_LEASE,
+  type Renewer,
+} from "./lease.ts";
 import type { IdOrder } from "./id_order.ts";
 import { LeaseListing } from "./listing.ts";
 import { Promotion } from "./promotion.ts";
@@ -71,6 +79,22 @@ export class Lessor {
     this.#options = options;
     this.#leases = new LeaseTable(options.hashSeed ?? 0);
     this.#attachments = new Attachments(options.hashSeed ?? 0);
+  }
+
+  // --- local to this process
+
+  /** Remembers who has renewed a lease through this member. The lease's expiry is not affected. */
+  noteRenewal(id: bigint, renewer: Renewer, now: number): void {
+    const lease = this.#leases.find(id);
+    if (lease === undefined) return;
+    // Reuse the object, since an old lease would otherwise keep a new one alive at every renewal.
+    const renewal = lease.clientRenewal ??= { renewer, atMs: now };
+    renewal.renewer = renewer;
+    renewal.atMs = now;
+  }
+
+  lastRenewal(id: bigint): Readonly<ClientRenewal> | undefined {
+    return this.#leases.find(id)?.clientRenewal;
   }
 
   // --- replicated state

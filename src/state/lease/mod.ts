@@ -19,7 +19,7 @@
  * Read: lease, record, snapshot, sorted_leases, id_order, table, attachments, schedule, promotion, revocation, listing,
  * lessor.
  */
-export { LEASE_TTL_MAX } from "./lease.ts";
+export { LEASE_TTL_MAX, type Renewer } from "./lease.ts";
 export { LEASE_CHECKPOINTS_MAX, LEASE_EXPIRED_MAX, type LeaseStatus, Lessor, type LessorOptions } from "./lessor.ts";
 export { decodeLease, type LeaseRecord, writeLease } from "./record.ts";
 export { LeaseListing } from "./listing.ts";

@@ -97,6 +97,22 @@ test("leases shows the TTL and the keys", async () => {
   expect(await ctl("leases", "7e")).toMatchObject({ code: 1, error: expect.stringContaining("does not exist") });
 });
 
+test("locks and leases name the last renewer, which a new lease of the same ID does not inherit", async () => {
+  await enqueue("renewed", 0x88n);
+  expect((await json("leases", "88")).renewedBy).toBeNull();
+  expect((await ctl("lease", "keep-alive", "--once", "88")).code).toBe(0);
+  const renewedBy = { user: null, address: "127.0.0.1", member: "default" };
+  expect(await json("leases", "88")).toMatchObject({ renewedBy });
+  expect(await json("locks", "renewed")).toMatchObject([{ renewedBy }]);
+  for (const args of [["leases"], ["leases", "88"], ["locks"], ["locks", "renewed"]]) {
+    expect((await ctl(...args)).out).toMatch(/0088\b.* 127\.0\.0\.1, \w+ ago/);
+  }
+  await etcd.call(Lease.revoke, { ID: 0x88n });
+  await enqueue("renewed", 0x88n);
+  expect((await json("leases", "88")).renewedBy).toBeNull();
+  await etcd.call(Lease.revoke, { ID: 0x88n });
+});
+
 test("history decodes the objects of Kubernetes, and covers a Secret until it is asked for", async () => {
   for (const color of ["red", "blue"]) {
     await etcd.put("/registry/configmaps/web", kubernetes("ConfigMap", color));

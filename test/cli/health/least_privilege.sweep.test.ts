@@ -90,3 +90,18 @@ test("a compactor compacts until it loses the role", async () => {
   await ctl("user revoke-role compactor keelson:compactor --user root:word");
   expect((await ctl("compaction 3 --user compactor:word")).error).toContain("permission denied");
 });
+
+test("only root and monitors learn who has renewed a lease, and its name is escaped", async () => {
+  const user = "ren\x1bewer";
+  const asRoot = (line: string) => ctl(`${line} --user root:word`);
+  const id = (await asRoot("lease grant 600")).out.split(" ")[1];
+  const setUp = [
+    ...[`user add ${user}:word`, "role add jobs", "role grant-permission jobs readwrite job"],
+    ...[`user grant-role ${user} jobs`, `put job 1 --lease ${id}`],
+  ];
+  for (const line of setUp) expect((await asRoot(line)).code).toBe(0);
+  expect((await ctl(`lease keep-alive --once ${id} --user ${user}:word`)).code).toBe(0);
+  expect((await asRoot("leases")).out).toContain("ren\\x1bewer at 127.0.0.1, ");
+  const { code, out } = await ctl(`leases -w json --user ${user}:word`);
+  expect([code, JSON.parse(out)]).toMatchObject([0, [{ id, renewedBy: null }]]);
+});

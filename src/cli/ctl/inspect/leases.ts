@@ -9,6 +9,7 @@ import { badArguments, failed, type Invocation } from "../../../terminal/command
 import { harmlessJson, leaseIdText } from "../../../terminal/output/mod.ts";
 import { parseLeaseId } from "../numbers.ts";
 import { limitOf, openInspection, openListing, PAGE_MAX, readerOf, showTitled } from "./listing.ts";
+import { readRenewers, renewerText, withRenewers } from "./renewers.ts";
 
 export async function leases(invocation: Invocation): Promise<void> {
   const { arguments: args } = invocation;
@@ -46,12 +47,14 @@ async function showAll(invocation: Invocation): Promise<void> {
   const { console } = invocation;
   const session = await openInspection(invocation, EMPTY_BYTES, "`lease list` lists the leases");
   const { listed, count } = await session.checked(listLeases(readerOf(session), "all", limitOf(invocation)));
+  const renewers = await readRenewers(session, console, listed.map(({ id }) => id));
   const json = listed.map(({ id, ttl, granted_ttl, key_count, keys }) => ({
     id: leaseIdText(id),
     ttl: Number(ttl),
     grantedTtl: Number(granted_ttl),
     keyCount: Number(key_count),
     keys: keys.map(keyText),
+    renewedBy: renewers.get(id) ?? null,
   }));
   const rows = json.map(({ id, ttl, grantedTtl, keyCount }, i) => [
     id,
@@ -59,7 +62,7 @@ async function showAll(invocation: Invocation): Promise<void> {
     ttlText(grantedTtl),
     keysText(listed[i].keys, keyCount),
   ]);
-  showTitled(session, console, json, ["lease", "ttl", "granted", "keys"], rows);
+  showTitled(session, console, json, ...withRenewers(json, ["lease", "ttl", "granted", "keys"], rows));
   if (count > listed.length) console.error(`There are ${count} leases; --limit 0 shows all.\n`);
   else if (count === 0 && console.isOutputTerminal) console.error("There is no lease that you may see.\n");
 }
@@ -72,11 +75,13 @@ async function showOne(invocation: Invocation, leaseId: bigint): Promise<void> {
   const id = leaseIdText(leaseId);
   if (ttl < 0) throw failed(`lease ${id} does not exist; it may have expired or been revoked`);
   const keys = lease.keys.slice(0, limitOf(invocation)).map(keyText);
+  const renewedBy = (await readRenewers(session, console, [leaseId])).get(leaseId) ?? null;
   if (session.display.format === "json") {
-    console.out(`${harmlessJson({ id, ttl, grantedTtl, keyCount, keys, hasOtherKeys: isShared })}\n`);
+    console.out(`${harmlessJson({ id, ttl, grantedTtl, keyCount, keys, hasOtherKeys: isShared, renewedBy })}\n`);
   } else {
     const count = `${keyCount} ${keyCount === 1 ? "key" : "keys"}`;
-    console.out(`lease ${id}: ${ttlText(ttl)} left of ${ttlText(grantedTtl)}, ${count}\n`);
+    const renewal = renewedBy === null ? "" : `; renewed by ${renewerText(renewedBy)}`;
+    console.out(`lease ${id}: ${ttlText(ttl)} left of ${ttlText(grantedTtl)}, ${count}${renewal}\n`);
     console.out(keys.map((key) => `${key}\n`).join(""));
   }
   if (isShared) console.error("The lease also has keys that you may not read, so only your first key is listed.\n");

@@ -32,6 +32,7 @@ const TEXT_COLUMNS = [
   "ca",
   "expires",
   "refused",
+  "renewed by",
 ];
 
 export async function openListing(invocation: Invocation): Promise<Session> {

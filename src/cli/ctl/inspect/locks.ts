@@ -17,6 +17,7 @@ import { badArguments, type Invocation } from "../../../terminal/command_line/mo
 import { leaseIdText } from "../../../terminal/output/mod.ts";
 import { listLeases, ttlText } from "./leases.ts";
 import { CONCURRENT_READS_MAX, limitOf, openInspection, openListing, readerOf, showTitled } from "./listing.ts";
+import { readRenewers, withRenewers } from "./renewers.ts";
 import { excerptOf } from "./value_text.ts";
 
 const STATES = { holder: "holds", waiter: "waits", blocker: "blocks" } as const;
@@ -44,6 +45,7 @@ async function showAll(invocation: Invocation): Promise<void> {
     const batch = shown.slice(oldest.length, oldest.length + CONCURRENT_READS_MAX);
     oldest.push(...await session.checked(Promise.all(batch.map(({ name }) => oldestOf(read, name)))));
   }
+  const renewers = await readRenewers(session, console, oldest.map((first) => first?.kv.lease ?? 0n));
   const json = shown.map(({ name, keyCount }, i) => {
     const first = oldest[i];
     const holder = first?.role === "holder" ? first.kv : undefined;
@@ -54,6 +56,7 @@ async function showAll(invocation: Invocation): Promise<void> {
       value: holder === undefined ? null : excerptOf(holder, false),
       waiters: holder === undefined ? keyCount : keyCount - 1,
       blockedBy: first?.role === "blocker" ? keyText(first.kv.key) : null,
+      renewedBy: (holder && renewers.get(holder.lease)) ?? null,
     };
   });
   const rows = json.map(({ name, holder, ttl, value, waiters, blockedBy }) => [
@@ -63,7 +66,7 @@ async function showAll(invocation: Invocation): Promise<void> {
     String(waiters),
     blockedBy === null ? value ?? "" : `(not held: blocked by the key ${blockedBy})`,
   ]);
-  showTitled(session, console, json, ["lock", "holder", "ttl", "waiters", "value"], rows);
+  showTitled(session, console, json, ...withRenewers(json, ["lock", "holder", "ttl", "waiters", "value"], rows));
   if (listed.some(({ keys, key_count }) => keys.length < key_count)) {
     console.error("A lease has more locks than are listed here; `leases ID` shows its keys.\n");
   }
@@ -85,6 +88,7 @@ async function showQueue(invocation: Invocation, name: Uint8Array): Promise<void
   const shown: readonly QueueEntry[] = leasedKey === undefined
     ? entries
     : [{ kv: leasedKey, role: "holder" }, ...entries];
+  const renewers = await readRenewers(session, console, shown.map(({ kv }) => kv.lease));
   const json = [];
   for (const { kv, role } of shown) {
     const lease = kv.lease === 0n
@@ -97,6 +101,7 @@ async function showQueue(invocation: Invocation, name: Uint8Array): Promise<void
       ttl: lease === undefined ? null : Number(lease.TTL),
       createRevision: Number(kv.create_revision),
       value: role === "blocker" ? null : excerptOf(kv, false),
+      renewedBy: renewers.get(kv.lease) ?? null,
     });
   }
   const rows = json.map(({ role, key, lease, ttl, value }) => [
@@ -106,7 +111,7 @@ async function showQueue(invocation: Invocation, name: Uint8Array): Promise<void
     key,
     value ?? "",
   ]);
-  showTitled(session, console, json, ["state", "lease", "ttl", "key", "value"], rows);
+  showTitled(session, console, json, ...withRenewers(json, ["state", "lease", "ttl", "key", "value"], rows));
   if (keyCount > entries.length) console.error(`There are ${keyCount} keys; --limit 0 shows all.\n`);
   if (entries.some(({ role }) => role === "blocker")) console.error(BLOCKED_NOTE);
   if (shown.length === 0 && console.isOutputTerminal) console.error(`${searchedText(name, lock)}\n`);

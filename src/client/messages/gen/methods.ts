@@ -84,6 +84,7 @@ export const Inspect = /* @__PURE__ */ removable(() => ({
   slowCalls: repeatable("/keelson.v1.Inspect/SlowCalls", tables.SlowCallsRequest, tables.SlowCall),
   top: repeatable("/keelson.v1.Inspect/Top", tables.TopRequest, tables.TopResponse),
   clients: repeatable("/keelson.v1.Inspect/Clients", tables.ClientsRequest, tables.ClientsResponse),
+  lastRenewals: repeatable("/keelson.v1.Inspect/LastRenewals", tables.LastRenewalsRequest, tables.LastRenewalsResponse),
   series: repeatable("/keelson.v1.Inspect/Series", tables.SeriesRequest, tables.SeriesResponse),
 } as const));
 

@@ -962,6 +962,26 @@ export const RefusedConnections = /* @__PURE__ */ schema("RefusedConnections", (
 }));
 export type RefusedConnections = Of<typeof RefusedConnections>;
 
+export const LastRenewalsRequest = /* @__PURE__ */ schema("LastRenewalsRequest", () => ({
+  ids: repeated(int64(1)),
+}));
+export type LastRenewalsRequest = Of<typeof LastRenewalsRequest>;
+
+export const LastRenewalsResponse = /* @__PURE__ */ schema("LastRenewalsResponse", () => ({
+  renewals: repeated(message(1, () => LastRenewal)),
+  unheard_members: repeated(string(2)),
+}));
+export type LastRenewalsResponse = Of<typeof LastRenewalsResponse>;
+
+export const LastRenewal = /* @__PURE__ */ schema("LastRenewal", () => ({
+  id: int64(1),
+  user: string(2),
+  address: string(3),
+  member: string(4),
+  age_ms: int64(5),
+}));
+export type LastRenewal = Of<typeof LastRenewal>;
+
 export const SeriesRequest = /* @__PURE__ */ schema("SeriesRequest", () => ({
   is_day: bool(1),
   member_id: uint64(2),

@@ -136,6 +136,7 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     slowCalls: NOT_SERVED,
     top: NOT_SERVED,
     clients: NOT_SERVED,
+    lastRenewals: NOT_SERVED,
     series: NOT_SERVED,
   }),
   ...rows(Namespaces, {

@@ -62,6 +62,7 @@ export const KEELSON_V1_INSPECT_SPACE = "/keelson.v1.Inspect/Space";
 export const KEELSON_V1_INSPECT_SLOW_CALLS = "/keelson.v1.Inspect/SlowCalls";
 export const KEELSON_V1_INSPECT_TOP = "/keelson.v1.Inspect/Top";
 export const KEELSON_V1_INSPECT_CLIENTS = "/keelson.v1.Inspect/Clients";
+export const KEELSON_V1_INSPECT_LAST_RENEWALS = "/keelson.v1.Inspect/LastRenewals";
 export const KEELSON_V1_INSPECT_SERIES = "/keelson.v1.Inspect/Series";
 export const KEELSON_V1_LEASE_KEEP_ALIVE = "/keelson.v1.Lease/KeepAlive";
 export const KEELSON_V1_NAMESPACES_CREATE = "/keelson.v1.Namespaces/Create";

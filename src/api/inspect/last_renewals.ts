@@ -1,0 +1,25 @@
+/** keelson.v1.Inspect/LastRenewals: each member knows only its own clients, so the youngest report of a lease wins. */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { LastRenewal, LastRenewalsRequest, LastRenewalsResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import type { Member } from "../../member/mod.ts";
+import { askAll } from "./all_members.ts";
+
+const LEASES_MAX = 1000;
+
+export async function lastRenewals(
+  { ids }: LastRenewalsRequest,
+  { member }: { readonly member: Member },
+): Promise<MessageInitShape<typeof LastRenewalsResponseSchema>> {
+  const leaseIds = ids.slice(0, LEASES_MAX);
+  const { heard, unheardMembers } = await askAll(member.members, (id) => member.lastRenewalsAt(id, leaseIds));
+  const latest = new Map<bigint, LastRenewal>();
+  for (const { name, report } of heard) {
+    for (const renewal of report.renewals) {
+      if (renewal.ageMs < (latest.get(renewal.id)?.ageMs ?? Infinity)) {
+        latest.set(renewal.id, { ...renewal, member: name });
+      }
+    }
+  }
+  return { renewals: [...latest.values()], unheardMembers };
+}
