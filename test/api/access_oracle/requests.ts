@@ -247,7 +247,7 @@ const SOURCES = [
   }),
   source(2, Election.method.proclaim, (random) => ({ leader: leader(random) })),
   source(1, Election.method.resign, (random) => ({ leader: leader(random) })),
-  source(1, Election.method.leader, (random) => ({ name: name(random) })),
+  source(4, Election.method.leader, (random) => ({ name: name(random) })),
   // Any error ends this stream as if nothing was wrong, as in etcd.
   source(1, Election.method.observe, (random) => ({ name: name(random) }), (message) => {
     return message === undefined ? "etcdserver: permission denied" : "";
