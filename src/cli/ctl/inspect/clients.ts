@@ -4,7 +4,7 @@ import { timeText } from "../../../base/text/time_text.ts";
 import { type ClientCertificate, type ClientsResponse, Inspect } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { timeoutSignal } from "../../../io/system/clock/mod.ts";
-import { badArguments, type Console, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { badArguments, type Console, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { harmlessJson } from "../../../terminal/output/mod.ts";
 import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 import { cellText, openListing, showTitled, tellUnheard } from "./listing.ts";
@@ -32,7 +32,7 @@ export async function clients(invocation: Invocation): Promise<void> {
     const signal = timeoutSignal(ASKING_MS_MAX + settings.commandTimeoutMs);
     return caller.call(Inspect.clients, { filter: args[0] }, { signal });
   };
-  const listing = listingOf(await session.checked(keelson.call(ask)));
+  const listing = listingOf(await session.checked(keelson.call(ask), ExitCode.ERROR, undefined, "monitor"));
   if (session.display.format === "json") console.out(`${harmlessJson(listing)}\n`);
   else showTables(session, console, listing);
   tellUnheard(console, listing.unheardMembers, "clients");
