@@ -69,6 +69,8 @@ testWith([LINUX], "the command of lock reads a process substitution", async () =
 });
 
 testWith([LINUX], "Keelson raises its own limit on open files", async () => {
-  const script = `ulimit -n 500; ulimit -Sn 100; "$K" lock name -- sh -c 'grep -h "open files" /proc/$PPID/limits'`;
-  expect(await bash(script)).toMatch(/^Max open files +500 +500 /);
+  // Keelson has the original limit while it starts the command, so the command waits for that to end.
+  const wait = 'for _ in $(seq 100); do grep -E "open files +500" /proc/$PPID/limits && exit; sleep 0.1; done';
+  const output = await bash(`ulimit -n 500; ulimit -Sn 100; "$K" lock name -- sh -c '${wait}'`);
+  expect(output).toMatch(/^Max open files +500 +500 /);
 });
