@@ -105,7 +105,9 @@ test("locks and leases name the last renewer, which a new lease of the same ID d
   expect(await json("leases", "88")).toMatchObject({ renewedBy });
   expect(await json("locks", "renewed")).toMatchObject([{ renewedBy }]);
   for (const args of [["leases"], ["leases", "88"], ["locks"], ["locks", "renewed"]]) {
-    expect((await ctl(...args)).out).toMatch(/0088\b.* 127\.0\.0\.1, \w+ ago/);
+    const { out } = await runTool(args, { program: "keelson", environment, isOutputTerminal: true });
+    expect(out).toMatch(/0088\b.* 127\.0\.0\.1, \w+ ago/);
+    expect((await ctl(...args)).out).not.toContain("127.0.0.1");
   }
   await etcd.call(Lease.revoke, { ID: 0x88n });
   await enqueue("renewed", 0x88n);

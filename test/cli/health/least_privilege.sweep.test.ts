@@ -11,9 +11,9 @@ import { runTool } from "../tool.ts";
 const VALUE = "the-hidden-value";
 let server: Awaited<ReturnType<typeof startServer>>;
 
-function ctl(line: string) {
+function ctl(line: string, isOutputTerminal = false) {
   const environment = { ETCDCTL_ENDPOINTS: server.url, ETCDCTL_COMMAND_TIMEOUT: "2m" };
-  return runTool(line.split(" "), { program: "keelson", environment });
+  return runTool(line.split(" "), { program: "keelson", environment, isOutputTerminal });
 }
 
 beforeAll(async () => {
@@ -101,7 +101,7 @@ test("only root and monitors learn who has renewed a lease, and its name is esca
   ];
   for (const line of setUp) expect((await asRoot(line)).code).toBe(0);
   expect((await ctl(`lease keep-alive --once ${id} --user ${user}:word`)).code).toBe(0);
-  expect((await asRoot("leases")).out).toContain("ren\\x1bewer at 127.0.0.1, ");
+  expect((await ctl("leases --user root:word", true)).out).toContain("ren\\x1bewer at 127.0.0.1, ");
   const { code, out } = await ctl(`leases -w json --user ${user}:word`);
   expect([code, JSON.parse(out)]).toMatchObject([0, [{ id, renewedBy: null }]]);
 });

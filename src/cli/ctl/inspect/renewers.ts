@@ -1,7 +1,8 @@
 /** Finds out who has last renewed the leases that `locks` and `leases` show. */
 
+import { PRIVILEGE_ROLES } from "../../../base/privileges.ts";
 import { formatDuration } from "../../../base/text/duration.ts";
-import { Inspect } from "../../../client/messages/mod.ts";
+import { Inspect, type LastRenewalsResponse } from "../../../client/messages/mod.ts";
 import { EtcdError } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import type { Console } from "../../../terminal/command_line/mod.ts";
@@ -15,8 +16,8 @@ export interface RenewedBy {
 }
 
 /**
- * Returns the last renewals by lease ID, and says on standard error whose are missing. Only monitors may see other
- * clients, so the result is empty for other users.
+ * Returns the last renewals by lease ID, and says on standard error whose are missing. The result is empty for a user
+ * who is not a monitor, and for text in a pipe, whose columns a script may count.
  */
 export async function readRenewers(
   session: Session,
@@ -24,19 +25,27 @@ export async function readRenewers(
   leaseIds: readonly bigint[],
 ): Promise<Map<bigint, RenewedBy>> {
   const renewers = new Map<bigint, RenewedBy>();
+  const ids = [...new Set(leaseIds)].filter((id) => id !== 0n);
+  if (ids.length === 0 || !(console.isOutputTerminal || session.display.format === "json")) return renewers;
+  const read = readerOf(session);
   const unheard = new Set<string>();
-  const left = [...new Set(leaseIds)].filter((id) => id !== 0n);
-  const unlessUnavailable = (error: unknown): undefined => {
+  // The listing does not depend on the renewals, so no error of theirs fails it.
+  const noteMissing = (error: unknown): undefined => {
     if (!(error instanceof EtcdError)) throw error;
-    if (error.status === "UNIMPLEMENTED") unheard.add(session.caller.transport.endpoint);
-    else if (error.status !== "PERMISSION_DENIED" && error.reason !== "USER_NAME_IS_EMPTY") throw error;
+    unheard.add(session.caller.transport.endpoint);
   };
-  while (left.length > 0) {
-    const request = { ids: left.splice(0, Number(PAGE_MAX)) };
-    const page = await session.checked(readerOf(session)(Inspect.lastRenewals, request).catch(unlessUnavailable));
-    if (page === undefined) break;
-    for (const name of page.unheard_members) unheard.add(name);
-    for (const { id, user, address, member, age_ms } of page.renewals) {
+  // A denied call would be recorded in the audit log.
+  const who = await read(Inspect.whoAmI, {}).catch(noteMissing);
+  const pages: Promise<LastRenewalsResponse | undefined>[] = [];
+  if (who?.is_admin || who?.roles.includes(PRIVILEGE_ROLES.monitor)) {
+    // The pages are requested at once, because each may wait for a silent member.
+    while (ids.length > 0) {
+      pages.push(read(Inspect.lastRenewals, { ids: ids.splice(0, Number(PAGE_MAX)) }).catch(noteMissing));
+    }
+  }
+  for (const page of await Promise.all(pages)) {
+    for (const name of page?.unheard_members ?? []) unheard.add(name);
+    for (const { id, user, address, member, age_ms } of page?.renewals ?? []) {
       renewers.set(id, { user: user || null, address, member, secondsAgo: Number(age_ms / 1000n) });
     }
   }
