@@ -2021,7 +2021,7 @@ message Load {
 }
 
 message ClientsRequest {
-  // If set, lists only the connections of this user or IP address. A refusal matches by its certificate's name.
+  // If set, lists only the connections of this IP address, or those of this user or certificate name and the shared ones.
   string filter = 1;
 }
 

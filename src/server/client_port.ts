@@ -19,6 +19,7 @@ import { CAN_PASS_CONNECTIONS, descriptorLimit, systemClock, systemEntropy, syst
 import type { ClientsReport } from "../member/mod.ts";
 import { Budget } from "../transport/admission/mod.ts";
 import { type CertificateUse, namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
+import { connectionFilter } from "./clients/filter.ts";
 import type { RecentRefusals } from "./clients/refusals.ts";
 import { clientsReport } from "./clients/report.ts";
 import { consoleFiles } from "./console_page.ts";
@@ -101,7 +102,8 @@ export class ClientPort {
 
   /** Lists the connections of all threads and the recent refusals. See keelson.v1.ClientsRequest for `filter`. */
   async clients(filter: string): Promise<ClientsReport> {
-    const censuses = [...this.fronts.censuses(filter), this.#server.connections.census(filter, systemClock)];
+    const own = this.#server.connections.census(connectionFilter(filter), systemClock);
+    const censuses = [...this.fronts.censuses(filter), own];
     return clientsReport(await Promise.all(censuses), this.#refusals.list(filter));
   }
 

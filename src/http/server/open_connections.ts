@@ -7,7 +7,7 @@ import type { ByteStream } from "../../io/net.ts";
 import type { BudgetShare } from "../../transport/admission/mod.ts";
 import type { HttpVersion } from "./listener.ts";
 
-/** A census has at most this many groups. Further connections are only counted. */
+/** A census has at most this many groups, the largest. Further connections are only counted. */
 export const CONNECTION_GROUPS_MAX = 1000;
 /** How many connections are visited before other work may run. */
 const CONNECTIONS_PER_STEP = 1000;
@@ -23,6 +23,8 @@ export interface AlikeConnections {
   readonly certificate: Uint8Array | undefined;
   count: number;
 }
+
+export type ConnectionFilter = (connection: AlikeConnections) => boolean;
 
 export interface Census {
   readonly groups: readonly AlikeConnections[];
@@ -44,23 +46,24 @@ export class OpenConnections {
     share.onClosed = () => this.#connections.delete(share);
   }
 
-  /** Groups the connections of the user or address `filter`, or all if it is empty. */
-  async census(filter: string, clock: Clock): Promise<Census> {
+  /** Groups the connections that `isSelected`. */
+  async census(isSelected: ConnectionFilter, clock: Clock): Promise<Census> {
     const groups = new Map<string, AlikeConnections>();
     let connectionCount = 0;
     // Connections that arrive meanwhile must not keep the loop running.
     let leftCount = this.#connections.size;
     for (const [{ user = "", isShared }, { stream: { remoteAddress, security }, version }] of this.#connections) {
       const address = remoteHost(remoteAddress);
-      if (filter === "" || filter === user || filter === address) {
-        const [isTls, certificate] = [security !== undefined, security?.certificates[0]];
-        addTo(groups, { user, isShared, address, version, isTls, certificate, count: 1 });
+      const [isTls, certificate] = [security !== undefined, security?.certificates[0]];
+      const connection = { user, isShared, address, version, isTls, certificate, count: 1 };
+      if (isSelected(connection)) {
+        addTo(groups, connection);
         connectionCount++;
       }
       if (--leftCount === 0) break;
       if (leftCount % CONNECTIONS_PER_STEP === 0) await sleep(clock, 0);
     }
-    return { groups: [...groups.values()], connectionCount };
+    return { groups: largestOf(groups), connectionCount };
   }
 }
 
@@ -69,17 +72,26 @@ export function joinCensuses(censuses: readonly Census[]): Census {
   const groups = new Map<string, AlikeConnections>();
   for (const group of censuses.flatMap(({ groups }) => groups).sort(bySize)) addTo(groups, { ...group });
   const connectionCount = censuses.reduce((sum, census) => sum + census.connectionCount, 0);
-  return { groups: [...groups.values()].sort(bySize), connectionCount };
+  return { groups: largestOf(groups), connectionCount };
 }
 
+/** Keeps `groups` within twice the limit by dropping the smallest, so that a large group may begin at any time. */
 function addTo(groups: Map<string, AlikeConnections>, more: AlikeConnections): void {
   const { user, isShared, address, version, isTls, certificate } = more;
   const key = `${address} ${version} ${isTls} ${isShared} ${user.length} ${user}${
     certificate ? latin1(certificate) : ""
   }`;
   const group = groups.get(key);
-  if (group !== undefined) group.count += more.count;
-  else if (groups.size < CONNECTION_GROUPS_MAX) groups.set(key, more);
+  if (group !== undefined) return void (group.count += more.count);
+  if (groups.size === 2 * CONNECTION_GROUPS_MAX) {
+    const kept = new Set(largestOf(groups));
+    for (const [name, other] of groups) if (!kept.has(other)) groups.delete(name);
+  }
+  groups.set(key, more);
+}
+
+function largestOf(groups: ReadonlyMap<string, AlikeConnections>): AlikeConnections[] {
+  return [...groups.values()].sort(bySize).slice(0, CONNECTION_GROUPS_MAX);
 }
 
 function bySize(a: AlikeConnections, b: AlikeConnections): number {

@@ -20,6 +20,7 @@ import {
 } from "../../io/system/mod.ts";
 import { FrontRelay, Mirror } from "../../transport/rpc/relay/mod.ts";
 import { namesUser, Security } from "../../transport/tls/mod.ts";
+import { connectionFilter } from "../clients/filter.ts";
 import { consoleFiles } from "../console_page.ts";
 import type { Adoption, FrontSetup, Order, Report } from "./messages.ts";
 
@@ -100,7 +101,7 @@ async function obey(order: Order, { server, security }: Opened): Promise<void> {
       return report({
         kind: "census",
         id: order.id,
-        census: await server.connections.census(order.filter, systemClock),
+        census: await server.connections.census(connectionFilter(order.filter), systemClock),
       });
     case "waiting":
       return server.reportWaiting(order.conditions, order.metrics);

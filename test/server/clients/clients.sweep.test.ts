@@ -95,9 +95,14 @@ test.each([0, 2])("with %d front threads, clients lists connections and refusals
       const { out } = await ctl(line);
       expect([out.includes("evil\\x1b[2J\\x0aname"), out.includes("\x1b")]).toEqual([true, false]);
     }
+    // Connections with root's certificate are listed even if no call of theirs has ended.
     expect((await ctl("clients root")).out).toMatch(
-      /^USER .*\nroot +127.0.0.1 +m1 +HTTP\/2\+TLS +\d+ +root .* our CA .*\n$/,
+      /^USER .*\n(- .* root .*\n)?root +127.0.0.1 +m1 +HTTP\/2\+TLS +\d+ +root .* our CA .*\n$/,
     );
+    const countsOf = async (filter: string): Promise<number[]> =>
+      JSON.parse((await ctl(`clients ${filter} -w json`)).out).connections.map(({ count }: { count: number }) => count);
+    expect(await countsOf(HOSTILE)).toEqual([3]);
+    expect(await countsOf("127.0.0.1:50000")).toContain(3);
     expect(await ctl("clients nobody")).toMatchObject({ code: 0, out: "" });
     expect(await ctl("clients a b")).toMatchObject({ out: "", error: expect.stringContaining("one user or address") });
 

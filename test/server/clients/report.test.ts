@@ -5,6 +5,7 @@ import { expect, test } from "bun:test";
 import { MemberClientsSchema } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { CONNECTION_GROUPS_MAX, OpenConnections } from "../../../src/http/server/open_connections.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
+import { connectionFilter } from "../../../src/server/clients/filter.ts";
 import { RecentRefusals, REFUSAL_MEMORY_MS, REFUSALS_MAX } from "../../../src/server/clients/refusals.ts";
 import { clientsReport } from "../../../src/server/clients/report.ts";
 import { Budget, type BudgetShare } from "../../../src/transport/admission/mod.ts";
@@ -24,18 +25,36 @@ test("100,000 connections give a limited list, in which a filter finds any of th
   const addresses = Array.from({ length: 100_000 }, (_, i) => `10.${i >> 16}.${i >> 8 & 255}.${i & 255}:1`);
   const { connections, shares } = open(addresses);
   shares.at(-1)!.setUser("last");
-  const { groups, connectionCount } = await connections.census("", systemClock);
+  const { groups, connectionCount } = await connections.census(connectionFilter(""), systemClock);
   expect([groups.length, connectionCount]).toEqual([CONNECTION_GROUPS_MAX, 100_000]);
   for (const filter of ["last", "10.1.134.159"]) {
-    expect((await connections.census(filter, systemClock)).groups).toMatchObject([{ user: "last", count: 1 }]);
+    expect((await connections.census(connectionFilter(filter), systemClock)).groups).toMatchObject([{
+      user: "last",
+      count: 1,
+    }]);
   }
   for (const share of shares) share.close();
-  expect(await connections.census("", systemClock)).toEqual({ groups: [], connectionCount: 0 });
+  expect(await connections.census(connectionFilter(""), systemClock)).toEqual({ groups: [], connectionCount: 0 });
 }, 60_000);
+
+test("the largest group is listed, although it is the newest", async () => {
+  const singles = Array.from({ length: 2300 }, (_, i) => `10.0.${i >> 8}.${i & 255}:1`);
+  const { connections } = open([...singles, ...Array.from({ length: 300 }, (_, port) => `10.1.0.1:${port}`)]);
+  expect((await connections.census(connectionFilter(""), systemClock)).groups[0]).toMatchObject({
+    address: "10.1.0.1",
+    count: 300,
+  });
+});
+
+test("a shared connection is selected for any user, but only for its own address", () => {
+  const shared = { user: "", isShared: true, address: "10.0.0.1", isTls: false, certificate: undefined, count: 1 };
+  const selects = (text: string) => connectionFilter(text)({ ...shared, version: "http2" });
+  expect(["ann", "10.0.0.1", "10.0.0.2"].map(selects)).toEqual([true, true, false]);
+});
 
 test("a report joins its threads, keeps whole IPv6 addresses, and says if a thread is silent", async () => {
   const { connections } = open(["[2001:db8::1]:1", "[2001:db8::2]:1", "[2001:db8::2]:2", "[::ffff:10.0.0.1]:1"]);
-  const census = await connections.census("", systemClock);
+  const census = await connections.census(connectionFilter(""), systemClock);
   const { groups, isPartial } = create(MemberClientsSchema, clientsReport([census, undefined, census], []));
   expect(groups.map(({ address, count }) => `${address} ${count}`)).toEqual([
     "2001:db8::2 4",

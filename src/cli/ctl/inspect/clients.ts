@@ -1,5 +1,6 @@
 /** Implements the `clients` command. */
 
+import { remoteHost } from "../../../base/addresses.ts";
 import { timeText } from "../../../base/text/time_text.ts";
 import { type ClientCertificate, type ClientsResponse, Inspect } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
@@ -30,7 +31,7 @@ export async function clients(invocation: Invocation): Promise<void> {
   const keelson = new KeelsonEndpoints(session, "`ss -tn` on each member's machine lists the addresses");
   const ask = ({ caller, settings }: Session): Promise<ClientsResponse> => {
     const signal = timeoutSignal(ASKING_MS_MAX + settings.commandTimeoutMs);
-    return caller.call(Inspect.clients, { filter: args[0] }, { signal });
+    return caller.call(Inspect.clients, { filter: filterOf(args[0]) }, { signal });
   };
   const listing = listingOf(await session.checked(keelson.call(ask), ExitCode.ERROR, undefined, "monitor"));
   if (session.display.format === "json") console.out(`${harmlessJson(listing)}\n`);
@@ -42,6 +43,11 @@ export async function clients(invocation: Invocation): Promise<void> {
   if (listing.omittedCount > 0) {
     console.error(`${listing.omittedCount} more connections are not listed; name a user or an address to see them.\n`);
   }
+}
+
+/** Also accepts an address as the log writes it: with a port, or in brackets. */
+function filterOf(text = ""): string {
+  return /^(\[.+\](:\d+)?|\d+(\.\d+){3}:\d+)$/.test(text) ? remoteHost(text) : text;
 }
 
 function listingOf({ members, unheard_members }: ClientsResponse) {

@@ -1858,7 +1858,7 @@ export const LoadSchema: GenMessage<Load> = /*@__PURE__*/
  */
 export type ClientsRequest = Message<"keelson.v1.ClientsRequest"> & {
   /**
-   * If set, lists only the connections of this user or IP address. A refusal matches by its certificate's name.
+   * If set, lists only the connections of this IP address, or those of this user or certificate name and the shared ones.
    *
    * @generated from field: string filter = 1;
    */
