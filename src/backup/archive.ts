@@ -1,14 +1,16 @@
 /**
- * The root of an archive: its timelines, and the check that it is opened with the key that it was written with.
+ * The root of an archive: its timelines, and the check that it is opened with a key that it was written with.
  *
  * A timeline is the backup of one Raft log: bases (database copies) and the WAL entries after them. A pointer is a
  * small object with a predictable name, through which another object is found without a listing (pointers.ts).
  */
 
+import * as v from "valibot";
 import { timeText } from "../base/text/time_text.ts";
-import { BackupError, DamagedObjectError, NoBackupError, unlessDamaged } from "./error.ts";
-import { encodeJson, FORMAT, type Manifest, readJson } from "./format.ts";
+import { BackupError, DamagedObjectError, KeyError, NoBackupError, unlessDamaged } from "./error.ts";
+import { type Manifest, readJson } from "./format.ts";
 import { Heads } from "./heads.ts";
+import { encodeRoot, Keyring, ROTATING_FORMAT } from "./keyring.ts";
 import {
   ARCHIVE_NAME,
   entryPointerName,
@@ -26,6 +28,8 @@ import { type ArchiveParts, Timeline } from "./timeline.ts";
 /** How many of the newest pointers to timelines are read at first. Old pointers are never removed, so they pile up. */
 const RECENT_TIMELINES_COUNT = 16;
 
+const EarlierKeysSchema = v.array(v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/)));
+
 /** A timeline that a pointer proves to have begun, at the time `ms`. */
 export interface LostTimeline extends TimelineName {
   readonly ms: number;
@@ -41,6 +45,8 @@ export function lostText({ folder, ms, pointer }: LostTimeline): string {
 export class Archive {
   readonly parts: ArchiveParts;
   readonly heads: Heads;
+  /** Undefined if the archive is opened without a key. */
+  readonly keyring: Keyring | undefined;
   /** The folder of the last timeline that was found to have a complete base. */
   #complete = "";
   /** The timeline folders found through pointers, except those that are known to have been removed. */
@@ -53,6 +59,7 @@ export class Archive {
   constructor(parts: ArchiveParts) {
     this.parts = parts;
     this.heads = new Heads(parts);
+    this.keyring = parts.objects.sealing && new Keyring(parts, parts.objects.sealing);
   }
 
   get address(): string {
@@ -64,9 +71,14 @@ export class Archive {
    * version.
    */
   async open(): Promise<void> {
-    if (await this.#inspect() !== "absent") return;
+    if (await this.exists()) return;
     const lost = this.lostTimeline([]);
     throw lost ? new BackupError(lostText(lost)) : new NoBackupError(`there is no backup in ${this.address}`);
+  }
+
+  /** Like `open`, but returns false if there is no archive. Each call finds the archive's current key again. */
+  async exists(): Promise<boolean> {
+    return await this.#inspect() !== "absent";
   }
 
   /**
@@ -76,7 +88,7 @@ export class Archive {
    */
   async begin(): Promise<void> {
     if (await this.#inspect() === "marked") return;
-    await this.parts.objects.create(ARCHIVE_NAME, encodeJson({ format: FORMAT }));
+    await this.parts.objects.create(ARCHIVE_NAME, encodeRoot(this.keyring?.earlier));
     // Check again, since another archiver may have created the archive first, with another key.
     await this.#inspect();
   }
@@ -166,28 +178,42 @@ export class Archive {
     let damage: Error | undefined;
     const format = await unlessDamaged(this.#readFormat(), (error) => damage = error);
     if (format !== undefined) {
-      if (format <= FORMAT) return "marked";
-      throw new BackupError(`${this.address} has format ${format}, and this version reads up to ${FORMAT}: upgrade`);
+      if (format <= ROTATING_FORMAT) return "marked";
+      throw new BackupError(
+        `${this.address} has format ${format}, and this version reads up to ${ROTATING_FORMAT}: upgrade`,
+      );
     }
     const found = damage === undefined ? "unmarked" : "marked";
+    let proof: string | undefined;
     for (const timeline of await this.timelines()) {
-      if ((await timeline.bases((error) => damage ??= error)).length > 0) return found;
+      proof = (await timeline.bases((error) => damage ??= error)).at(-1)?.name;
+      if (proof !== undefined) break;
     }
-    if (damage === undefined) return "absent";
+    if (proof === undefined && damage === undefined) {
+      this.keyring?.adoptForNewArchive();
+      return "absent";
+    }
+    await this.keyring?.adoptWithoutRoot(proof);
+    if (proof !== undefined) return found;
     // Nothing can be read, so a missing or wrong key is far more likely than damage. Only a key causes an ObjectsError.
     const advice = damage instanceof DamagedObjectError
       ? "it seems to be encrypted\nPass the --backup-key-file that it was written with. If it was written without one, " +
         "its archive.json and all manifests have been lost or altered."
       : "it cannot be decrypted with this key\nPass the --backup-key-file that it was written with, or none if it is " +
-        "not encrypted. To begin encrypting, or to change the key, back up to a new URL (--backup-to).";
-    throw new BackupError(`cannot read ${this.address}: ${advice}`, { cause: damage });
+        "not encrypted. To change the key, keep the old one in the file, and add the new one as its last line. To " +
+        "begin encrypting, back up to a new URL (--backup-to).";
+    throw new KeyError(`cannot read ${this.address}: ${advice}`, { cause: damage });
   }
 
+  /** Reads archive.json, and adopts the keys that it shows. */
   async #readFormat(): Promise<number | undefined> {
-    const data = await this.parts.objects.read(ARCHIVE_NAME);
+    const { keyring } = this;
+    const opened = await keyring?.sealing.open(ARCHIVE_NAME);
+    const data = keyring === undefined ? await this.parts.objects.read(ARCHIVE_NAME) : opened?.data;
     if (data === undefined) return undefined;
-    const { format } = readJson(ARCHIVE_NAME, data);
+    const { format, earlierKeys } = readJson(ARCHIVE_NAME, data);
     if (typeof format !== "number") throw new DamagedObjectError(ARCHIVE_NAME, "it names no format");
+    keyring?.adopt(opened!.key, v.is(EarlierKeysSchema, earlierKeys) ? earlierKeys : []);
     return format;
   }
 }

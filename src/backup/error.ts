@@ -22,6 +22,9 @@ export class BackupError extends Error {
 /** The store can be read, and has no archive at that address. */
 export class NoBackupError extends BackupError {}
 
+/** The archive cannot be read with the keys that were given, or without one. */
+export class KeyError extends BackupError {}
+
 export function isDamage(error: unknown): error is Error {
   return error instanceof DamagedObjectError || (error instanceof ObjectsError && error.kind === "damaged");
 }

@@ -15,15 +15,16 @@
  * 8. One history owns an archive, and its head records which. Only the owner writes, and a cluster that was restored
  *    from the owner's end while that does not grow. A restore of the newest state returns the data of that one writer,
  *    and only timelines that the head lists as replaced expire.
+ * 9. The key that opens archive.json is the one that encrypts, and it alone suffices to read the whole archive.
  *
- * The archive: names, link, format, pointers, heads, log_search, timeline, archive, format1, error. `LogFollower` treats an
+ * The archive: names, link, format, pointers, heads, keyring, log_search, timeline, archive, format1, error. `LogFollower` treats an
  * entry as committed when a later hard state says so, or when the member has applied it in the entry's own term.
  * Entries carry no time, so `Observer` polls the member with a linearizable read, and vouches only for the times that
  * it saw. Objects are linked by a digest of the last client request, whose ID is unique. The archiver continues a
  * timeline only if the WAL has the same link; any other case starts a new one with a base.
  *
  * Reading: walk, recording, ending, ownership, summary, target, choice, jumps, database_file, replay, verify,
- * log_cursor, survivor. Writing: `archiver/`, beginning with archiver.ts.
+ * inventory, key_usage, log_cursor, survivor. Writing: `archiver/`, beginning with archiver.ts.
  */
 export { Archive } from "./archive.ts";
 export { Archiver, type ArchiverOptions } from "./archiver/archiver.ts";
@@ -33,6 +34,7 @@ export type { LoadParts } from "./database_file.ts";
 export { endingAt, shortfallText } from "./ending.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";
+export { verifyKeys } from "./key_usage.ts";
 export { type End, readRecordings, type Recording, type Span } from "./recording.ts";
 export { caveatsOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./archiver/source.ts";

@@ -1,7 +1,10 @@
 /**
  * The names of an archive's objects (frozen).
  *
- *     archive.json                                   {"format":2}, or 1 if an earlier release created the archive
+ *     archive.json                                   {"format":2}, or 1 if an earlier release created the archive;
+ *                                                    3 during a rotation of the key (keyring.ts)
+ *     keys/rotations/<count>-<old>-<new>             the key was rotated; <old> and <new> are fingerprints of keys
+ *     keys/members/<cluster>-<member>-<new>          that member's archiver has a key to which it waits to rotate
  *     head/<count>.json                              says which history owns the archive; the last is in force
  *     timelines/<count>.json                         points to the first base of the archive's <count>th timeline
  *     <cluster>-<number>-<random>/                   one timeline
@@ -24,6 +27,7 @@
 export const ARCHIVE_NAME = "archive.json";
 export const HEADS = "head/";
 export const TIMELINE_POINTERS = "timelines/";
+export const ROTATIONS = "keys/rotations/";
 const MANIFEST_NAME = "base.json";
 
 const INDEX_DIGITS = 16;
@@ -51,6 +55,13 @@ export interface HeartbeatName {
   readonly name: string;
   readonly last: number;
   readonly count: number;
+}
+
+/** A rotation of the archive's key. `from` and `to` are fingerprints. */
+export interface Rotation {
+  readonly number: number;
+  readonly from: string;
+  readonly to: string;
 }
 
 export function indexText(index: number): string {
@@ -114,6 +125,20 @@ export function headName(count: number): string {
 
 export function timelinePointerName(count: number): string {
   return `${TIMELINE_POINTERS}${indexText(count)}.json`;
+}
+
+export function rotationName({ number, from, to }: Rotation): string {
+  return `${ROTATIONS}${indexText(number)}-${from}-${to}`;
+}
+
+export function parseRotationName(name: string): Rotation | undefined {
+  const match = /\/(\d{16})-([0-9a-f]{8})-([0-9a-f]{8})$/.exec(name);
+  return match === null ? undefined : { number: Number(match[1]), from: match[2], to: match[3] };
+}
+
+/** Returns how the names of a member's announcements begin. The fingerprint of a key follows. */
+export function announcementsOf(cluster: string, member: string): string {
+  return `keys/members/${cluster}-${member}-`;
 }
 
 export function manifestName(timeline: string, index: number, ms: number): string {

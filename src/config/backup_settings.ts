@@ -5,6 +5,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Settings } from "./flags/mod.ts";
 
 const STAT_MS_MAX = 2000;
+const KEY_PATTERN = /^[\da-f]{64}$/;
 const URL_PATTERN = /^(?:s3:\/\/[\w.-]+(?:\/|$)|azblob:\/\/[a-z0-9-]+(?:\/[^?]*)?$|file:\/\/(?:localhost)?\/)/;
 
 /** Flags that a member passes on to its archiver, which has the same defaults. */
@@ -65,17 +66,29 @@ export function backupUrl(written: string, errorOf: (problem: string) => Error):
  * become usable later.
  */
 export async function checkBackupFiles({ address }: BackupSettings, keyFile: string): Promise<void> {
-  const check = async (flag: string, isValid: () => Promise<boolean>, problem: string): Promise<void> => {
-    const reason = await isValid().then((isValid) => isValid ? undefined : problem, (error: Error) => error.message);
+  const check = async (flag: string, findProblem: () => Promise<string | undefined>): Promise<void> => {
+    const reason = await findProblem().catch((error: Error) => error.message);
     if (reason !== undefined) throw new Error(`--${flag}: ${reason}`);
   };
-  const mayBeDirectory = async () => {
+  const directoryProblem = async () => {
     const found = stat(fileURLToPath(address)).then((found) => found.isDirectory(), ({ code }) => code !== "ENOTDIR");
-    return await Promise.race([found, delay(STAT_MS_MAX, true)]);
+    return await Promise.race([found, delay(STAT_MS_MAX, true)]) ? undefined : `${address} is not a directory`;
   };
-  if (address.startsWith("file:")) await check("backup-to", mayBeDirectory, `${address} is not a directory`);
-  const holdsKey = async () => /^[\da-f]{64}$/i.test((await readFile(keyFile, "latin1")).trim());
-  if (keyFile !== "") {
-    await check("backup-key-file", holdsKey, 'it holds no key; create one with "openssl rand -hex 32"');
+  if (address.startsWith("file:")) await check("backup-to", directoryProblem);
+  if (keyFile === "") return;
+  await check("backup-key-file", () => readBackupKeys(keyFile).then(() => undefined));
+}
+
+/** Returns the keys of a key file, oldest first, in lowercase. Rejects with an Error that shows no part of a key. */
+export async function readBackupKeys(path: string): Promise<string[]> {
+  const lines = (await readFile(path, "latin1")).split("\n").map((line) => line.trim().toLowerCase());
+  const keys = lines.filter((line) => KEY_PATTERN.test(line));
+  if (keys.length === 0) {
+    throw new Error(
+      `${path} holds no key of 32 bytes in hexadecimal; create one with "openssl rand -hex 32", and put each key on a line of its own`,
+    );
   }
+  const bad = lines.findIndex((line) => line !== "" && !KEY_PATTERN.test(line));
+  if (bad >= 0) throw new Error(`line ${bad + 1} of ${path} is not a key of 32 bytes in hexadecimal (64 digits)`);
+  return [...new Set(keys)];
 }

@@ -13,7 +13,7 @@
  */
 
 export { addressText, type AutopilotSettings, parseClusterSize } from "./autopilot_settings.ts";
-export { type BackupSettings, backupUrl, checkBackupFiles } from "./backup_settings.ts";
+export { type BackupSettings, backupUrl, checkBackupFiles, readBackupKeys } from "./backup_settings.ts";
 export { type BudgetSettings, tellConnectionRefused, withinDescriptors } from "./client_budget.ts";
 export { type Config, ConfigError, makeConfig } from "./config.ts";
 export { configText } from "./config_text.ts";

@@ -53,7 +53,7 @@ export interface ProcessState extends QuorumWatchParts {
   readonly frontStall?: Condition;
   readonly backup?: Pick<
     BackupSupervisor["statistics"],
-    "lagMs" | "obstacle" | "loss" | "spaceWarning" | "retentionWarning"
+    "lagMs" | "obstacle" | "loss" | "spaceWarning" | "retentionWarning" | "keyWarning"
   >;
 }
 
@@ -69,6 +69,7 @@ export function processConditions(state: ProcessState): Condition[] {
     backup?.loss,
     backup?.spaceWarning,
     backup?.retentionWarning,
+    backup?.keyWarning,
     ...certificateConditions(state.expiries, clock.wallMs()),
     clientCertificateCondition(state.certificates ?? [], clock.wallMs()),
     ...Object.entries(state.failing ?? {}).map(([code, isFailing]) => isFailing && conditionOf(code as ConditionCode)),

@@ -159,7 +159,7 @@ test.each([["no key", 0], ["another key", 2]])(
   async (_, byte) => {
     const world = await BackupWorld.start(8);
     const { objects } = world;
-    const sealed = (byte: number) => byte === 0 ? objects : new SealedObjects(objects, new Uint8Array(32).fill(byte));
+    const sealed = (byte: number) => byte === 0 ? objects : new SealedObjects(objects, [String(byte).repeat(64)]);
     objects.replaces = true;
     world.archiver = world.makeArchiver({ objects: sealed(1) });
     await world.pass(5, 1);
@@ -181,7 +181,7 @@ test("an archiver with a key leaves an unencrypted archive alone, and advises a 
   const { objects } = world;
   await world.pass(5, 1);
   const before = new Map(objects.contents);
-  world.archiver = world.makeArchiver({ objects: new SealedObjects(objects, new Uint8Array(32).fill(1)) });
+  world.archiver = world.makeArchiver({ objects: new SealedObjects(objects, ["1".repeat(64)]) });
   await world.pass(1, 1);
   expect(world.failures).toEqual([expect.stringContaining("back up to a new URL (--backup-to)")]);
   expect(objects.contents).toEqual(before);
@@ -191,9 +191,9 @@ test("an archiver with a key leaves an unencrypted archive alone, and advises a 
 test("without its key, an encrypted archive is neither called damaged nor recommended for deletion", async () => {
   const world = await BackupWorld.start(8);
   const { objects } = world;
-  world.archiver = world.makeArchiver({ objects: new SealedObjects(objects, new Uint8Array(32).fill(1)) });
+  world.archiver = world.makeArchiver({ objects: new SealedObjects(objects, ["1".repeat(64)]) });
   await world.pass(5, 1);
-  for (const wrong of [objects, new SealedObjects(objects, new Uint8Array(32).fill(2))]) {
+  for (const wrong of [objects, new SealedObjects(objects, ["2".repeat(64)])]) {
     world.archiver = world.makeArchiver({ objects: wrong });
     await world.pass(1, 1);
   }

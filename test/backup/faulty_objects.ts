@@ -11,7 +11,7 @@ export class FaultyObjects implements Objects {
   fault: ObjectsFault | undefined;
   /** What each request waits for first. */
   delay: (() => Promise<void>) | undefined;
-  /** Removals are refused, as where objects are locked. */
+  /** Removals and replacements are refused, as where objects are locked. */
   isLocked = false;
   /** `If-None-Match` is ignored. */
   replaces = false;
@@ -36,6 +36,13 @@ export class FaultyObjects implements Objects {
       if (this.contents.has(name) && !this.replaces) return false;
       this.contents.set(name, data.slice());
       return true;
+    });
+  }
+
+  replace(name: string, data: Uint8Array): Promise<void> {
+    return this.#ask(() => {
+      if (this.isReadOnly || this.isLocked) throw new ObjectsError("refused", "403 AccessDenied");
+      this.contents.set(name, data.slice());
     });
   }
 

@@ -31,6 +31,7 @@ export function counting(objects: Objects, counts: Counts): Objects {
   return {
     address: objects.address,
     create: (...args) => count("PUT", objects.create(...args)),
+    replace: (...args) => count("PUT", objects.replace(...args)),
     read: (...args) => count("GET", objects.read(...args)),
     list: (...args) => count("LIST", objects.list(...args)),
     folders: (...args) => count("LIST", objects.folders(...args)),

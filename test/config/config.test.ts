@@ -1,6 +1,9 @@
 import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { utf8 } from "../../src/base/bytes.ts";
-import { checkBackupFiles } from "../../src/config/backup_settings.ts";
+import { checkBackupFiles, readBackupKeys } from "../../src/config/backup_settings.ts";
 import { type Config, makeConfig } from "../../src/config/config.ts";
 import { FLAGS, parseArguments, Settings } from "../../src/config/flags/mod.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
@@ -371,4 +374,24 @@ test("--audit-read-prefixes takes prefixes or *, and refuses what would record n
   expect(readsOf("*")).toEqual([{ start: utf8(""), end: undefined }]);
   expect(() => readsOf("/registry/*/shop/")).toThrow("takes prefixes, not patterns");
   expect(() => configOf(["--audit-read-prefixes=a/"])).toThrow("--audit-read-prefixes needs --audit-log");
+});
+
+test("a backup's key file has one key on each line, and an error shows no part of one", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "keelson-keys-"));
+  const read = (text: string) => {
+    writeFileSync(join(directory, "key"), text);
+    return readBackupKeys(join(directory, "key")).catch(({ message }) =>
+      message.replace(join(directory, "key"), "FILE")
+    );
+  };
+  const [first, second] = ["a".repeat(64), "b".repeat(64)];
+  try {
+    expect(await read(` ${first.toUpperCase()}\r\n\n${second}\n${first}`)).toEqual([first, second]);
+    expect(await read(`${first}\n${second.slice(1)}`)).toBe(
+      "line 2 of FILE is not a key of 32 bytes in hexadecimal (64 digits)",
+    );
+    for (const text of ["", first + second]) expect(await read(text)).toStartWith("FILE holds no key");
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 });

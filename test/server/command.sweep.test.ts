@@ -108,7 +108,7 @@ test("config refuses the backup files that a start refuses", () => {
     `--backup-key-file=${import.meta.filename}`,
   ]);
   expect(code).toBe(1);
-  expect(lines.join()).toContain("--backup-key-file: it holds no key");
+  expect(lines.join()).toMatch(/--backup-key-file: \S+ holds no key/);
 });
 
 test("config names no variable as the source of a derived setting", () => {

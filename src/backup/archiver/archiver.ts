@@ -18,10 +18,11 @@ import { ObjectsError } from "../../io/objects.ts";
 import { LogGoneError, WalError, type WalPosition } from "../../storage/wal/mod.ts";
 import { Archive } from "../archive.ts";
 import { Discontinuity } from "./discontinuity.ts";
-import { BackupError, isDamage } from "../error.ts";
+import { BackupError, isDamage, KeyError } from "../error.ts";
 import type { Origin } from "../format.ts";
 import { parseManifestName, parseTimelineName, timelineName } from "../names.ts";
 import { completeBase, completeLaterBase, copyPathOf, type NewBase, removePieces, uploadBase } from "./new_base.ts";
+import { KeyRotation, type KeyRotationParts } from "./key_rotation.ts";
 import { Lateness } from "./lateness.ts";
 import { DECISION_MS, type MemberRun, Observer, type Poll } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
@@ -30,7 +31,7 @@ import { RetentionGrace, type RetentionGraceParts } from "./retention_grace.ts";
 import type { ArchiverMetrics } from "./metrics.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Standby } from "./standby.ts";
-import { type ArchiveParts, Timeline } from "../timeline.ts";
+import { Timeline } from "../timeline.ts";
 import { type Comparison, Tenure, type TenureParts } from "./tenure.ts";
 import { spaceLack, Upkeep } from "./upkeep.ts";
 import { Writer } from "./writer.ts";
@@ -48,7 +49,7 @@ const ATTEMPTS_MAX = 3;
 /** How long the last round waits for a quorum to confirm the member's state. The cluster may be stopping too. */
 const LAST_CONFIRM_MS = 200;
 
-export interface ArchiverOptions extends ArchiveParts, RetentionGraceParts, TenureParts {
+export interface ArchiverOptions extends KeyRotationParts, RetentionGraceParts, TenureParts {
   readonly entropy: Entropy;
   /** How long entries are collected before they are stored as one chunk. */
   readonly intervalMs: number;
@@ -70,6 +71,8 @@ export class Archiver {
   readonly #tenure: Tenure;
   readonly #lateness: Lateness;
   readonly #grace: RetentionGrace;
+  /** Undefined if the archive is not encrypted. */
+  readonly #rotation: KeyRotation | undefined;
   readonly #checkMs: number;
   #standby: Standby;
   #isOnDuty = false;
@@ -113,6 +116,8 @@ export class Archiver {
     this.#grace = new RetentionGrace(options);
     this.#checkMs = Math.min(CHECK_INTERVALS * intervalMs, CHECK_MS);
     this.#tenure = new Tenure(options, this.#archive, this.#checkMs);
+    const { keyring } = this.#archive;
+    this.#rotation = keyring && new KeyRotation(options, this.#archive, keyring, this.#checkMs);
     this.#standby = this.#newStandby();
   }
 
@@ -139,6 +144,7 @@ export class Archiver {
       isUpkeepFailing: this.#isOnDuty && this.#upkeep.isFailing,
       spaceWarning: this.#isOnDuty ? this.#upkeep.spaceWarning : undefined,
       retentionWarning: this.#grace.warning,
+      keyWarning: this.#rotation?.warning,
     };
   }
 
@@ -208,6 +214,8 @@ export class Archiver {
     });
     await this.#grace.save();
     if (this.#writer?.run !== poll.run) await this.#retire();
+    await this.#rotation?.review(poll);
+    if (this.#writer === undefined) this.#rotation?.standBy();
     await this.#tenure.readAdoption();
     const isWanted = poll.status.isLeader || this.#writer !== undefined || this.#isOvertaking ||
       this.#tenure.isAdopting;
@@ -235,6 +243,7 @@ export class Archiver {
     this.#isOvertaking = false;
     await this.#check(writer);
     await this.#considerBase(writer);
+    if (this.#tenure.isOwner) await this.#rotation?.advance(this.#observer.last!, this.#upkeep);
     await this.#surveyTimeline(writer.end.timeline);
   }
 
@@ -494,7 +503,11 @@ export class Archiver {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#checkedMs < this.#checkMs) return;
     const { timeline, base, position } = writer.end;
-    await this.#archive.begin();
+    await this.#archive.begin().catch(async (error) => {
+      // The writer would go on adding chunks with a key that the archive no longer has.
+      if (error instanceof KeyError) await this.#closeWriter();
+      throw error;
+    });
     await this.#tenure.checkHead();
     await writer.requireEnd();
     const newest = (await this.#archive.newestTimeline(writer.run.cluster)).timeline?.name.folder ?? "";

@@ -32,4 +32,6 @@ export interface ArchiverMetrics {
   readonly spaceWarning?: Condition | undefined;
   /** This is set while the archiver waits before it applies a doubtful retention. */
   readonly retentionWarning?: Condition | undefined;
+  /** This is set while the key file is unusable, or a rotation of the key cannot continue. */
+  readonly keyWarning?: Condition | undefined;
 }

@@ -83,6 +83,11 @@ export class Tenure {
     return this.isAdopting || this.#parts.clock.monotonicMs() >= this.#retryMs;
   }
 
+  /** Whether the head that was last read names this archiver's timeline. */
+  get isOwner(): boolean {
+    return this.#head !== undefined && this.#unclaimed === undefined;
+  }
+
   async readAdoption(): Promise<void> {
     this.isAdopting = await this.#parts.disk.stat(this.#adoptionPath) !== undefined;
   }

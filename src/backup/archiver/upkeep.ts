@@ -3,7 +3,7 @@ import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { baseReserve, freeSpace } from "../../storage/free_space.ts";
 import type { ObserverParts, Poll } from "./observer.ts";
 
-type Kind = "base" | "removal";
+type Kind = "base" | "removal" | "resealing";
 
 /** Returns a warning if the disk is too full for the copy of the database that `uploadBase` makes. Never rejects. */
 export async function spaceLack(parts: ObserverParts, poll: Poll): Promise<Condition | undefined> {
@@ -13,7 +13,7 @@ export async function spaceLack(parts: ObserverParts, poll: Poll): Promise<Condi
   return freeBytes < neededBytes ? condition("BACKUP_LACKS_SPACE", { neededBytes, freeBytes }) : undefined;
 }
 
-/** Runs the upload of a base, or a removal of expired objects, while the WAL is being archived. */
+/** Runs the upload of a base, a removal of expired objects or a step of a key rotation, while the WAL is being archived. */
 export class Upkeep {
   /** The work in progress. It does not reject. */
   running: Promise<void> | undefined;
@@ -23,9 +23,9 @@ export class Upkeep {
   #lackedMs = Infinity;
   readonly #failed = new Set<Kind>();
 
-  /** Whether the last attempt at either kind of work has failed. */
+  /** Whether the last attempt at a base or at a removal has failed. A rotation has a warning of its own. */
   get isFailing(): boolean {
-    return this.#failed.size > 0;
+    return this.#failed.has("base") || this.#failed.has("removal");
   }
 
   /**

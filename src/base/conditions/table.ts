@@ -223,6 +223,21 @@ export const MEMBER_ROWS = {
     "has found its backup deleted, and begins it again, so earlier states cannot be restored",
     "find out what deleted it, such as a lifecycle rule or a missing mount. Then restart this member, or run `keelson backup adopt --data-dir DIR` on its machine",
   ],
+  BACKUP_KEY_UNUSABLE: [
+    "warning",
+    "cannot use its --backup-key-file[: {error}]",
+    "give it a file with the backup's current key, one key on each line, as the other members have. A running archiver keeps the keys that it had, but stores nothing after a restart",
+  ],
+  BACKUP_KEY_AWAITED: [
+    "warning",
+    "waits to rotate the backup's key to key {fingerprint}, which these members lack: {memberIds}",
+    "add that key as the last line of their --backup-key-file; `member list` shows their names. Each member needs a running archiver of a release after 0.11.0. The old key stays in use until then",
+  ],
+  BACKUP_ROTATION_FAILING: [
+    "warning",
+    "cannot rotate the backup's key[: {error}]",
+    "check that the object store is reachable, and allows objects to be overwritten. The archiver retries every minute; keep both keys in the file. If the store never allows it, back up to a new URL with the new key",
+  ],
   BACKUP_RETENTION_SHORT: [
     "warning",
     "has a --backup-retention of only {retentionMs}[, down from {earlierMs}], and deletes older backups once it has run with that for {graceMs}",

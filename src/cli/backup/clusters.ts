@@ -17,7 +17,7 @@ import { systemCompression } from "../../io/stores/mod.ts";
 import { systemCrypto, systemDisk } from "../../io/system/mod.ts";
 import { type Console, failed, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
-import { openObjects } from "./objects.ts";
+import { openObjects, withKeys } from "./objects.ts";
 import { PatientObjects } from "./patient_objects.ts";
 
 export { rememberedBackup } from "./records.ts";
@@ -35,8 +35,8 @@ export async function openArchive(
   isPatient = true,
 ): Promise<Archive> {
   const onRetry = (reason: string): void => console.error(`${address}: ${reason}\nRetrying; Ctrl-C gives up.\n`);
-  const plain = openObjects(address, keyFile, console.environment, onRetry);
-  const objects = isPatient ? new PatientObjects(plain, console) : plain;
+  const plain = openObjects(address, console.environment, onRetry);
+  const objects = await withKeys(isPatient ? new PatientObjects(plain, console) : plain, keyFile);
   const archive = new Archive({
     objects,
     crypto: systemCrypto,

@@ -9,7 +9,7 @@ const HOUR_MS = 3_600_000;
 const KEY_FILE: Flag = {
   name: "backup-key-file",
   kind: "string",
-  usage: "file with the encryption key: 32 bytes in hexadecimal",
+  usage: "file with the encryption keys, one per line: 32 bytes in hexadecimal",
   completes: "file",
 };
 
@@ -222,7 +222,8 @@ const VERIFY: Command = {
   examples: ["backup verify --from s3://bucket/prod"],
   description: "Replays the WAL from each base to the next one and compares the two states: keys, leases,\n" +
     "users and roles. Needs as much memory as a member, and only read access. Run it on a schedule,\n" +
-    "on another machine. The exit code is 1 if it finds a problem, or if the backup is not recent.",
+    "on another machine. The exit code is 1 if it finds a problem, or if the backup is not recent.\n" +
+    "If the key file has several keys, it also says which of them the backup still needs.",
   flags: [FROM, CLUSTER, TIMELINE, TEMPORARY, KEY_FILE, {
     name: "max-age",
     kind: "duration",

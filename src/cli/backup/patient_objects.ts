@@ -43,6 +43,10 @@ export class PatientObjects implements Objects {
     return this.#objects.create(name, data);
   }
 
+  replace(name: string, data: Uint8Array): Promise<void> {
+    return this.#objects.replace(name, data);
+  }
+
   remove(name: string): Promise<void> {
     return this.#objects.remove(name);
   }

@@ -1,5 +1,6 @@
 /** `backup run` runs an archiver on the machine of a member. */
 
+import { statSync } from "node:fs";
 import { constants, setPriority } from "node:os";
 import { join } from "node:path";
 import { Archiver, type BackupSource } from "../../backup/mod.ts";
@@ -7,7 +8,7 @@ import { attempt } from "../../base/errors/attempt.ts";
 import { SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
 import { DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
-import { backupUrl, misspelledVariable, variableNames } from "../../config/mod.ts";
+import { backupUrl, misspelledVariable, readBackupKeys, variableNames } from "../../config/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { BACKUP_DIRECTORY_NAME } from "../../storage/data_directory.ts";
@@ -16,7 +17,7 @@ import { openSession } from "../../connection/mod.ts";
 import { DirectoryId } from "./directory_id.ts";
 import { keepBackup } from "./keeper.ts";
 import { memberSource } from "./member_source.ts";
-import { openObjects } from "./objects.ts";
+import { openObjects, withKeys } from "./objects.ts";
 import { ParentMember } from "./parent.ts";
 import { rangesOf, recordedIncarnation, rememberBackup, workDirectoryOf } from "./records.ts";
 
@@ -55,6 +56,8 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   };
   const dataDirectory = flags.string("data-dir");
   if (parent === undefined) warnOfVariables(invocation, log);
+  const keyFile = flags.string("backup-key-file");
+  const onRetry = (error: string): void => log.warn("retrying a request to the object store", { error });
   const archiver = new Archiver({
     disk: systemDisk,
     clock: systemClock,
@@ -65,12 +68,9 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     rangesOf: (member) => rangesOf(dataDirectory, member),
     log,
     source,
-    objects: openObjects(
-      flags.string("to"),
-      flags.string("backup-key-file"),
-      console.environment,
-      (error) => log.warn("retrying a request to the object store", { error }),
-    ),
+    objects: await withKeys(openObjects(flags.string("to"), console.environment, onRetry), keyFile),
+    // A pipe can be read only once.
+    readKeys: attempt(() => statSync(keyFile).isFile()) ? () => readBackupKeys(keyFile) : undefined,
     walDirectory: flags.string("wal-dir") || join(dataDirectory, "member", "wal"),
     databasePath: join(dataDirectory, "member", "snap", "db"),
     workDirectory: workDirectoryOf(flags),

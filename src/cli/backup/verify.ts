@@ -1,6 +1,13 @@
 /** `backup verify` replays the WAL from each base backup to the next, and compares the two states. */
 
-import { BackupError, chooseRecording, type Finding, type Recording, verifyRecording } from "../../backup/mod.ts";
+import {
+  BackupError,
+  chooseRecording,
+  type Finding,
+  type Recording,
+  verifyKeys,
+  verifyRecording,
+} from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { badArguments, ExitCode, failed, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -31,7 +38,7 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
   };
   const onProgress = (index: number): void => line.show(() => `replaying: entry ${index}`);
   try {
-    const { selected } = await selectedRecordings(invocation);
+    const { archive, selected } = await selectedRecordings(invocation);
     if (selected.length === 0) throw failed(`${flags.string("from")} has no complete base`);
     const parts = await loadParts(flags, console);
     for (const recording of selected) {
@@ -48,7 +55,10 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
     }
     const staleness = ageMaxMs === 0 ? undefined : stalenessOf(selected, nowMs, ageMaxMs);
     if (staleness !== undefined) onFinding({ kind: "problem", text: staleness });
+    const usages = await verifyKeys(archive);
     line.clear();
+    if (usages.length > 0) console.out("keys\n");
+    usages.forEach(onFinding);
     const verdict = VERDICTS.find(([kind]) => kinds.has(kind))?.[1] ?? "is sound";
     const took = formatDuration(Math.round(performance.now() - beganMs));
     console.out(`The backup ${verdict}; reading all of it took ${took}.\n`);

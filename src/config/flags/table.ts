@@ -433,7 +433,7 @@ const BACKUP = group("Backup", [
   own("backup-hold-bytes", "uint", "8589934592", "Maximum WAL kept on disk while the object store is unreachable.", {
     unit: "bytes",
   }),
-  own("backup-key-file", "string", "", "File with the key that encrypts the backup."),
+  own("backup-key-file", "string", "", "File with the backup's encryption keys, one per line. Append one to rotate."),
 ]);
 
 const OBSERVABILITY = group("Observability", [

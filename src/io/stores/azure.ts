@@ -35,6 +35,10 @@ export class AzureObjects implements Objects {
     return this.#request((container) => container.create(this.#prefix + name, data));
   }
 
+  replace(name: string, data: Uint8Array): Promise<void> {
+    return this.#request((container) => container.replace(this.#prefix + name, data));
+  }
+
   read(name: string, sizeMax?: number): Promise<Uint8Array | undefined> {
     return this.#request((container) => container.read(this.#prefix + name, sizeMax));
   }

@@ -70,12 +70,19 @@ export class AzureContainer {
   }
 
   create(key: string, data: Uint8Array): Promise<boolean> {
-    const transactionalContentMD5 = createHash("md5").update(data).digest();
-    const options = { conditions: { ifNoneMatch: "*" }, transactionalContentMD5 };
     return attempt(`PUT ${key}`, EXISTS_CODES, () => false, async () => {
-      await this.#client.getBlockBlobClient(key).upload(data, data.length, options);
+      await this.#upload(key, data, { ifNoneMatch: "*" });
       return true;
     });
+  }
+
+  replace(key: string, data: Uint8Array): Promise<void> {
+    return attempt(`PUT ${key}`, [], () => {}, () => this.#upload(key, data, {}));
+  }
+
+  async #upload(key: string, data: Uint8Array, conditions: { readonly ifNoneMatch?: string }): Promise<void> {
+    const options = { conditions, transactionalContentMD5: createHash("md5").update(data).digest() };
+    await this.#client.getBlockBlobClient(key).upload(data, data.length, options);
   }
 
   read(key: string, sizeMax?: number): Promise<Uint8Array | undefined> {

@@ -31,17 +31,22 @@ export class DirectoryObjects implements Objects {
 
   create(name: string, data: Uint8Array): Promise<boolean> {
     return checked(async () => {
-      const disk = this.#disk;
+      if (await this.#disk.stat(`${this.#root}/${name}`) !== undefined) return false;
+      // This may replace a concurrent writer's file, since not every mounted file system can refuse that. It is
+      // harmless: two writers that race for one name have the same data.
+      await this.replace(name, data);
+      return true;
+    });
+  }
+
+  replace(name: string, data: Uint8Array): Promise<void> {
+    return checked(async () => {
       const path = `${this.#root}/${name}`;
-      if (await disk.stat(path) !== undefined) return false;
       const directory = path.slice(0, path.lastIndexOf("/"));
       await this.#makeDirectories(directory);
       const part = `${directory}/${PART_PREFIX}${this.#writer}-${this.#partCount++}`;
-      // The rename may replace a concurrent writer's file, since not every mounted file system can refuse that. This is
-      // harmless: two writers that race for one name have the same data.
-      await writeAtomically(disk, path, part, data);
+      await writeAtomically(this.#disk, path, part, data);
       await this.#onCreated?.(directory, path);
-      return true;
     });
   }
 

@@ -4,7 +4,7 @@
  * what is stored.
  *
  * Invariants
- * 1. An object is there whole or not at all, and never changes.
+ * 1. An object is there whole or not at all, also while it is replaced.
  * 2. Whatever a store does, the caller gets an ObjectsError that says whether trying again may help. Requests over the
  *    network have been retried by then.
  * 3. A listing is complete or an error. A missing bucket, container or root directory is an error, not an empty store.

@@ -53,6 +53,10 @@ export class S3Objects implements Objects {
     }
   }
 
+  async replace(name: string, data: Uint8Array): Promise<void> {
+    await this.#put(name, data, {}, []);
+  }
+
   async read(name: string, sizeMax?: number): Promise<Uint8Array | undefined> {
     const headers = sizeMax === undefined ? undefined : { range: `bytes=0-${Math.max(0, sizeMax - 1)}` };
     const request = { method: "GET", key: this.#prefix + name, headers, expected: [404, 416] } as const;

@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync,
 import { basename, join } from "node:path";
 import { Archive } from "../../../src/backup/mod.ts";
 import { parseDuration } from "../../../src/base/text/duration.ts";
-import { openObjects } from "../../../src/cli/backup/objects.ts";
+import { openObjects, withKeys } from "../../../src/cli/backup/objects.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { systemCompression } from "../../../src/io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk } from "../../../src/io/system/mod.ts";
@@ -120,7 +120,7 @@ async function readVerified(path: string, keyFile: string): Promise<void> {
   const names = readdirSync(path, { recursive: true, encoding: "utf8" });
   const read = names.filter((name) => name.endsWith("-read.json")).map((name) => parseInt(basename(name), 10));
   if (read.length === 0) return;
-  const objects = openObjects(`file://${path}`, keyFile, {}, () => {});
+  const objects = await withKeys(openObjects(`file://${path}`, {}, () => {}), keyFile);
   const archive = new Archive({ objects, crypto: systemCrypto, compression: systemCompression, log: silentLogger });
   await archive.open();
   const [timeline] = await archive.timelines();

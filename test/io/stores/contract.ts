@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import type { Objects } from "../../../src/io/objects.ts";
 
-export async function expectContract(objects: Objects): Promise<void> {
+export async function expectContract(objects: Objects, { forbidsOverwrites = false } = {}): Promise<void> {
   const read = async (name: string, size?: number) => {
     const data = await objects.read(name, size);
     return data && utf8Text(data);
@@ -32,6 +32,10 @@ export async function expectContract(objects: Objects): Promise<void> {
   expect(await names("b/")).toEqual(["b/base/1/piece & <more>.zst"]);
   expect(await objects.folders("")).toEqual(["a", "b"]);
   expect(await objects.folders("a/")).toEqual(["log"]);
+
+  const fault = await objects.replace("a/log/0001-0001.log", utf8("replaced")).catch(({ kind }) => kind);
+  const expected = forbidsOverwrites ? ["refused", "first"] : [undefined, "replaced"];
+  expect([fault, await read("a/log/0001-0001.log")]).toEqual(expected);
 
   await objects.remove("a/log/0001-0001.log");
   await objects.remove("a/log/0001-0001.log");

@@ -37,7 +37,7 @@ test.each(["ignored", "rejected"] as const)(
     using server = await S3Server.start();
     Object.assign(server, { conditionalWrites: mode, forbidsOverwrites: true });
     const objects = open(server);
-    await expectContract(objects);
+    await expectContract(objects, { forbidsOverwrites: true });
     // The retry meets the object of the first attempt, whether or not the store has been probed.
     for (const [name, each] of Object.entries({ probed: objects, fresh: open(server) })) {
       server.lostResponseCount = 1;

@@ -25,11 +25,11 @@ async function directory(fault?: ConstructorParameters<typeof SimulatedDisk>[0][
 test("a directory keeps what a store of objects promises, and so does one that is encrypted", async () => {
   await expectContract((await directory()).objects);
   const { disk, objects } = await directory();
-  const sealed = new SealedObjects(objects, new Uint8Array(32).fill(7));
+  const sealed = new SealedObjects(objects, ["7".repeat(64)]);
   await expectContract(sealed);
   await sealed.create("secret", utf8("the password"));
   expect(utf8Text(disk.contents().get("root/store/secret")!)).not.toContain("password");
-  await expect(new SealedObjects(objects, new Uint8Array(32)).read("secret")).rejects.toThrow(
+  await expect(new SealedObjects(objects, ["0".repeat(64)]).read("secret")).rejects.toThrow(
     "written with another key",
   );
   // An object that is moved to another name is refused.

@@ -16,10 +16,13 @@ export class SimulatedObjects implements Objects {
   create(name: string, data: Uint8Array): Promise<boolean> {
     return this.#request(() => {
       if (this.#all.has(this.#urlOf(name))) return false;
-      this.#all.set(this.#urlOf(name), Uint8Array.from(data));
-      this.#process.computer.cloud.objectWriters.add(this.#process.computer);
+      this.#store(name, data);
       return true;
     });
+  }
+
+  replace(name: string, data: Uint8Array): Promise<void> {
+    return this.#request(() => this.#store(name, data));
   }
 
   read(name: string, sizeMax?: number): Promise<Uint8Array | undefined> {
@@ -45,6 +48,11 @@ export class SimulatedObjects implements Objects {
 
   remove(name: string): Promise<void> {
     return this.#request(() => void this.#all.delete(this.#urlOf(name)));
+  }
+
+  #store(name: string, data: Uint8Array): void {
+    this.#all.set(this.#urlOf(name), Uint8Array.from(data));
+    this.#process.computer.cloud.objectWriters.add(this.#process.computer);
   }
 
   #urlOf(name: string): string {
