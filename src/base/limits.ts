@@ -54,3 +54,7 @@ export const STAGE_THREAD_SIZE = 48e6;
 
 /** How long a front thread may take to list its connections. */
 export const CENSUS_MS_MAX = 2000;
+/** The timeout for asking a peer for its state, metrics or tokens. */
+export const PEER_STATE_MS_MAX = 1000;
+/** The timeout for asking a peer for its clients. */
+export const PEER_CLIENTS_MS_MAX = CENSUS_MS_MAX + PEER_STATE_MS_MAX;

@@ -5,7 +5,7 @@
  */
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
-import { CENSUS_MS_MAX } from "../../base/limits.ts";
+import { PEER_CLIENTS_MS_MAX, PEER_STATE_MS_MAX } from "../../base/limits.ts";
 import { attempt } from "../../base/errors/attempt.ts";
 import { parseObject } from "../../base/text/json_text.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
@@ -46,8 +46,6 @@ import { CLAIM_TIMEOUT_MS, ClaimRelay } from "./claim_relay.ts";
 import { LedgerExchange } from "./ledger_exchange.ts";
 import { WatchRelay } from "./watch_relay.ts";
 
-/** The timeout for asking a peer for its state, metrics or tokens. */
-const PEER_STATE_MS_MAX = 1000;
 /** The timeouts for a peer to hash all its data, and to send its database. */
 const PEER_REPAIR_MS_MAX = 120_000;
 const PEER_DATABASE_MS_MAX = 3_600_000;
@@ -218,7 +216,7 @@ export class PeerClient {
   /** Asks a member for its clients. It may first have to wait for one of its threads. */
   async clients(to: bigint, filter: string): Promise<MemberClients | undefined> {
     const body = toBinary(ClientsRequestSchema, create(ClientsRequestSchema, { filter }));
-    return read(MemberClientsSchema, await this.#ask(to, ENDPOINTS.clients, CENSUS_MS_MAX + PEER_STATE_MS_MAX, body));
+    return read(MemberClientsSchema, await this.#ask(to, ENDPOINTS.clients, PEER_CLIENTS_MS_MAX, body));
   }
 
   /** Asks a member which of its clients have last renewed some leases. */

@@ -1,6 +1,7 @@
 /** Implements the `clients` command. */
 
 import { remoteHost } from "../../../base/addresses.ts";
+import { PEER_CLIENTS_MS_MAX } from "../../../base/limits.ts";
 import { timeText } from "../../../base/text/time_text.ts";
 import { type ClientCertificate, type ClientsResponse, Inspect } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
@@ -10,8 +11,6 @@ import { harmlessJson } from "../../../terminal/output/mod.ts";
 import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 import { cellText, openListing, showTitled, tellUnheard } from "./listing.ts";
 
-/** A member takes this long to give up on a peer that does not respond. */
-const ASKING_MS_MAX = 4000;
 const CERTIFICATE_TITLES = ["certificate", "serial", "ca", "expires"];
 
 interface CertificateJson {
@@ -30,7 +29,8 @@ export async function clients(invocation: Invocation): Promise<void> {
   const session = await openListing(invocation);
   const keelson = new KeelsonEndpoints(session, "`ss -tn` on each member's machine lists the addresses");
   const ask = ({ caller, settings }: Session): Promise<ClientsResponse> => {
-    const signal = timeoutSignal(ASKING_MS_MAX + settings.commandTimeoutMs);
+    // The member may first have to give up on a peer that does not respond.
+    const signal = timeoutSignal(PEER_CLIENTS_MS_MAX + settings.commandTimeoutMs);
     return caller.call(Inspect.clients, { filter: filterOf(args[0]) }, { signal });
   };
   const listing = listingOf(await session.checked(keelson.call(ask), ExitCode.ERROR, undefined, "monitor"));
