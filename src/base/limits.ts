@@ -52,6 +52,9 @@ export const FRONT_THREAD_SIZE = 128e6;
 /** The bytes of memory that the thread of a stage takes under load, with its rings and buffers. */
 export const STAGE_THREAD_SIZE = 48e6;
 
+/** The most rows that a call of Inspect returns, and the most leases that it may name. */
+export const INSPECT_PAGE_MAX = 1000;
+
 /** How long a front thread may take to list its connections. */
 export const CENSUS_MS_MAX = 2000;
 /** The timeout for asking a peer for its state, metrics or tokens. */

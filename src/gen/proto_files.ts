@@ -2085,7 +2085,7 @@ message ClientCertificate {
 }
 
 message LastRenewalsRequest {
-  // The IDs of the leases. Only the first 1000 are looked up.
+  // The IDs of the leases. A request with more than 1000 is refused.
   repeated int64 ids = 1;
 }
 

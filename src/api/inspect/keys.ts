@@ -1,6 +1,7 @@
 /** keelson.v1.Inspect: ListFolder, History and ListLeases, the unary methods that read keys. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { utf8 } from "../../base/bytes.ts";
+import { INSPECT_PAGE_MAX } from "../../base/limits.ts";
 import { clampInt64 } from "../../base/varint.ts";
 import type {
   HistoryRequest,
@@ -20,12 +21,11 @@ export interface InspectContext extends CallContext {
 }
 
 const SLASH = utf8("/");
-const LIMIT_MAX = 1000;
 
-/** Returns the requested limit, capped at LIMIT_MAX, or `byDefault` if the request sets none. */
+/** Returns the requested limit, capped at INSPECT_PAGE_MAX, or `byDefault` if the request sets none. */
 export function limitOf(asked: bigint, byDefault: number): number {
   const limit = clampInt64(asked);
-  return limit <= 0 ? byDefault : Math.min(limit, LIMIT_MAX);
+  return limit <= 0 ? byDefault : Math.min(limit, INSPECT_PAGE_MAX);
 }
 
 export function delimiterOf({ delimiter }: { readonly delimiter: Uint8Array }): Uint8Array {

@@ -1,18 +1,20 @@
 /** keelson.v1.Inspect/LastRenewals: each member knows only its own clients, so the youngest report of a lease wins. */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { INSPECT_PAGE_MAX } from "../../base/limits.ts";
 import type { LastRenewal, LastRenewalsRequest, LastRenewalsResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Member } from "../../member/mod.ts";
+import { ownError } from "../../transport/rpc/call/mod.ts";
 import { askAll } from "./all_members.ts";
-
-const LEASES_MAX = 1000;
 
 export async function lastRenewals(
   { ids }: LastRenewalsRequest,
   { member }: { readonly member: Member },
 ): Promise<MessageInitShape<typeof LastRenewalsResponseSchema>> {
-  const leaseIds = ids.slice(0, LEASES_MAX);
-  const { heard, unheardMembers } = await askAll(member.members, (id) => member.lastRenewalsAt(id, leaseIds));
+  if (ids.length > INSPECT_PAGE_MAX) {
+    throw ownError("INVALID_REQUEST", { detail: `name at most ${INSPECT_PAGE_MAX} leases in one request` });
+  }
+  const { heard, unheardMembers } = await askAll(member.members, (id) => member.lastRenewalsAt(id, ids));
   const latest = new Map<bigint, LastRenewal>();
   for (const { name, report } of heard) {
     for (const renewal of report.renewals) {

@@ -1,6 +1,7 @@
 /** Connects the commands that inspect keys to a member, and prints their tables. */
 
 import { utf8 } from "../../../base/bytes.ts";
+import { INSPECT_PAGE_MAX } from "../../../base/limits.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { timeoutSignal } from "../../../io/system/clock/mod.ts";
 import type { Reader } from "../../../client/inspect/mod.ts";
@@ -13,7 +14,7 @@ import { flatDelimiter } from "../../flat_delimiter.ts";
 import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 
 /** The largest page that a member returns. */
-export const PAGE_MAX = 1000n;
+export const PAGE_MAX = BigInt(INSPECT_PAGE_MAX);
 /** How many reads a command has open at once, so that it does not wait for one round trip per row. */
 export const CONCURRENT_READS_MAX = 32;
 /** In the simple format, these columns are aligned to the left, and the others to the right. */

@@ -2094,7 +2094,7 @@ export const ClientCertificateSchema: GenMessage<ClientCertificate> = /*@__PURE_
  */
 export type LastRenewalsRequest = Message<"keelson.v1.LastRenewalsRequest"> & {
   /**
-   * The IDs of the leases. Only the first 1000 are looked up.
+   * The IDs of the leases. A request with more than 1000 is refused.
    *
    * @generated from field: repeated int64 ids = 1;
    */
