@@ -56,18 +56,28 @@ export const CREDENTIAL_FLAGS: readonly string[] = [
 ];
 
 /**
- * Returns the variables that apply beside `context`, and warns of the others. A credential in a variable may belong to
+ * Returns the variables that are set, but do not apply beside `context`. A credential in a variable may belong to
  * another cluster, so it is left out. The exception is the password of the context's user, which no context holds.
  */
+export function ignoredVariables(
+  context: NamedContext | undefined,
+  flags: FlagValues,
+  environment: Console["environment"],
+): string[] {
+  if (context === undefined) return [];
+  const isOwnUser = settingOf(flags, context, "user") === context.user;
+  return CREDENTIAL_FLAGS.filter((name) => name !== "password" || !isOwnUser)
+    .map((name) => variableName({ name })).filter((name) => environment[name]);
+}
+
+/** Returns the variables that apply beside `context`, and warns of the others. */
 export function environmentBeside(
   context: NamedContext | undefined,
   flags: FlagValues,
   console: Console,
 ): Console["environment"] {
   if (context === undefined) return console.environment;
-  const isOwnUser = settingOf(flags, context, "user") === context.user;
-  const ignored = CREDENTIAL_FLAGS.filter((name) => name !== "password" || !isOwnUser)
-    .map((name) => variableName({ name })).filter((name) => console.environment[name]);
+  const ignored = ignoredVariables(context, flags, console.environment);
   for (const name of ignored) console.error(`Warning: ${name} is ignored with the context ${context.name}.\n`);
   return Object.fromEntries(Object.entries(console.environment).filter(([name]) => !ignored.includes(name)));
 }

@@ -13,7 +13,7 @@
  * tls_advice, diagnosis.
  */
 
-export { chosenContext, CREDENTIAL_FLAGS, environmentBeside, overridingVariable } from "./context.ts";
+export { chosenContext, CREDENTIAL_FLAGS, environmentBeside, ignoredVariables, overridingVariable } from "./context.ts";
 export {
   type Context,
   CONTEXT_FILES,

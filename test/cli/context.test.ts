@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { commandPrefixOf } from "../../src/cli/console/command_prefix.ts";
 import { chosenContext, CLIENT_FLAGS, readSettings } from "../../src/connection/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { typedClientCommand } from "../../src/io/system/mod.ts";
@@ -50,6 +51,15 @@ function invocationOf(args: string[], environment: object = {}, program: string 
   const streams = { askSecret: async () => "typed", error: () => {}, log: async () => silentLogger };
   return [flags, { program, environment: { HOME: home, ...environment }, ...streams } as never];
 }
+
+test("the console's commands repeat no variable that is ignored beside the context", () => {
+  const variables = { ETCDCTL_USER: "ann:word", ETCDCTL_CACERT: "ca.crt", ETCDCTL_AUTH_JWT_TOKEN: "token" };
+  const prefixWith = (...args: string[]) => commandPrefixOf(...invocationOf(args, variables));
+  expect(prefixWith()).toEndWith(" --context=prod");
+  expect(prefixWith("--user", "bob")).toEndWith(" --context=prod --user=bob");
+  expect(prefixWith() + prefixWith("--context", "staging")).not.toContain("ETCDCTL_");
+  expect(prefixWith("--endpoints", staging).includes("ETCDCTL_USER=ann ")).toBe(process.platform !== "win32");
+});
 
 test("endpoints come before --context's variable, and that before the current context", async () => {
   const reached = async (flags: string, environment: Record<string, string> = {}) =>

@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import process from "node:process";
-import { CLIENT_FLAGS, variableName } from "../../connection/mod.ts";
+import { chosenContext, CLIENT_FLAGS, ignoredVariables, variableName } from "../../connection/mod.ts";
 import { typedCommand, typedWord } from "../../io/system/mod.ts";
 import type { Console, FlagValues } from "../../terminal/command_line/mod.ts";
 
@@ -24,12 +24,14 @@ const REPEATED: readonly string[] = [
  * environment is read into `flags`: a variable must not be printed as a flag, because a command refuses a flag whose
  * variable is also set.
  */
-export function commandPrefixOf(flags: FlagValues, environment: Console["environment"], contextName?: string): string {
+export function commandPrefixOf(flags: FlagValues, console: Console): string {
+  const context = chosenContext(flags, console);
+  const ignored = ignoredVariables(context, flags, console.environment);
   const variables: string[] = [];
-  const words: string[] = contextName === undefined ? [] : [`--context=${typedWord(contextName)}`];
+  const words: string[] = context === undefined ? [] : [`--context=${typedWord(context.name)}`];
   for (const name of REPEATED) {
     const variable = variableName(CLIENT_FLAGS.find((flag) => flag.name === name)!);
-    const text = environment[variable];
+    const text = ignored.includes(variable) ? undefined : console.environment[variable];
     if (flags.isSet(name)) {
       const value = shownValue(name, String(flags.value(name)), "TOKEN");
       // Use the short form -d, because --discovery-srv as the first argument would start a member.

@@ -6,7 +6,7 @@ import { type Central, ClientServer, ListenError, SeenRequests } from "../../htt
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import { consoleFiles } from "../../server/mod.ts";
-import { chosenContext, openSession, type Session } from "../../connection/mod.ts";
+import { openSession, type Session } from "../../connection/mod.ts";
 import { badArguments, badFeature, failed, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
 import { commandPrefixOf } from "./command_prefix.ts";
 import { forwardedMethods } from "./forward.ts";
@@ -20,7 +20,7 @@ const DRAIN_MS = 500;
 
 export async function serveConsole(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
-  const commandPrefix = commandPrefixOf(flags, console.environment, chosenContext(flags, console)?.name);
+  const commandPrefix = commandPrefixOf(flags, console);
   const session = await openSession(invocation);
   await checkCluster(session);
   const server = await listen(Number(flags.integer("port")));
