@@ -12,3 +12,8 @@ export const PRIVILEGE_ROLES: Readonly<Record<Privilege, string>> = {
   monitor: "keelson:monitor",
   compactor: "keelson:compactor",
 };
+
+/** Whether the user that a response of Inspect.WhoAmI describes has the privilege "monitor". */
+export function isMonitor(who: { readonly is_admin: boolean; readonly roles: readonly string[] } | undefined): boolean {
+  return who !== undefined && (who.is_admin || who.roles.includes(PRIVILEGE_ROLES.monitor));
+}

@@ -2,7 +2,7 @@
 
 import { computed, signal } from "@preact/signals";
 import { contains, type KeySpan } from "../base/key_spans.ts";
-import { PRIVILEGE_ROLES } from "../base/privileges.ts";
+import { isMonitor } from "../base/privileges.ts";
 import { Inspect, type WhoAmIResponse } from "../client/messages/mod.ts";
 import { type Client, connect, EtcdError, isTokenError } from "../client/mod.ts";
 import { deadlineMs, transferDeadlineMs, within } from "./deadline.ts";
@@ -33,9 +33,7 @@ export const mayWrite = computed(() => who.value !== undefined && who.value.cons
 export const mayAdminister = computed(() => mayWrite.value && who.value!.is_admin);
 
 /** Whether the user may see the load and the key count of the whole cluster. */
-export const mayMonitor = computed(() =>
-  who.value !== undefined && (who.value.is_admin || who.value.roles.includes(PRIVILEGE_ROLES.monitor))
-);
+export const mayMonitor = computed(() => isMonitor(who.value));
 
 /** Returns the keys that the user may access. */
 export function permitted(kind: "read" | "write"): KeySpan[] {

@@ -1423,6 +1423,12 @@ service Inspect {
     };
     option (keelson.options.v1.gateway) = {};
   }
+  // Returns the key that uses the most storage, whether or not the caller may read it. It scans the whole history, and
+  // needs the role keelson:monitor, or root.
+  rpc LargestKey(LargestKeyRequest) returns (LargestKeyResponse) {
+    option (keelson.options.v1.client) = {repeatable: true};
+    option (keelson.options.v1.gateway) = {};
+  }
   // Streams the calls that took longer than --warning-unary-request-duration on this member: the last 200, oldest
   // first, and then each new one.
   rpc SlowCalls(SlowCallsRequest) returns (stream SlowCall) {
@@ -1906,6 +1912,15 @@ message SpaceResponse {
   int64 total_revisions = 4;
   // True in the last response.
   bool is_done = 5;
+}
+
+message LargestKeyRequest {}
+
+message LargestKeyResponse {
+  // The key with the greatest \`live_size\` plus \`history_size\`. Unset if the store is empty.
+  Use key = 1;
+  // The total of all keys.
+  Use total = 2;
 }
 
 // The storage used by one key or folder.

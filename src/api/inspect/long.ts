@@ -1,6 +1,8 @@
-/** keelson.v1.Inspect: Search and Space, which scan many keys and stream their progress. */
+/** keelson.v1.Inspect: Search, Space and LargestKey, which scan many keys. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {
+  LargestKeyRequest,
+  LargestKeyResponseSchema,
   SearchRequest,
   SearchResponseSchema,
   SpaceRequest,
@@ -8,7 +10,7 @@ import type {
   UseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { SpaceUse } from "../../member/mod.ts";
-import { ownError } from "../../transport/rpc/call/mod.ts";
+import { CANCELED, ownError } from "../../transport/rpc/call/mod.ts";
 import { delimiterOf, type InspectContext, keyValueOf, limitOf } from "./keys.ts";
 import type { LongOperations } from "./progress.ts";
 
@@ -57,6 +59,16 @@ export async function* space(
       isDone,
     };
   }
+}
+
+export async function largestKey(
+  _: LargestKeyRequest,
+  { member, operations, call }: LongContext,
+): Promise<MessageInitShape<typeof LargestKeyResponseSchema>> {
+  for await (const { state, isDone } of operations.run(call, member.facade.inspection.largestKey())) {
+    if (isDone) return { key: state.uses().map(useOf).at(0), total: useOf(state.total) };
+  }
+  throw CANCELED;
 }
 
 function useOf(use: SpaceUse): MessageInitShape<typeof UseSchema> {

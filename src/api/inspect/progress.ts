@@ -5,7 +5,7 @@ import { type Call, tryLater } from "../../transport/rpc/call/mod.ts";
 import { InspectionError, type StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
 
-/** Limits on concurrent Search and Space calls, in total and per client address. Each may scan the whole MVCC store. */
+/** Limits on concurrent scans, in total and per client address. Each may scan the whole MVCC store. */
 const INSPECTIONS_MAX = 16;
 const INSPECTIONS_OF_CLIENT_MAX = 4;
 /** The interval between responses that only report progress. */

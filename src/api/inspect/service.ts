@@ -9,7 +9,7 @@ import { askAll } from "./all_members.ts";
 import type { ClusterEvents } from "./events.ts";
 import { history, listFolder, listLeases } from "./keys.ts";
 import { lastRenewals } from "./last_renewals.ts";
-import { search, space } from "./long.ts";
+import { largestKey, search, space } from "./long.ts";
 import { Overviews } from "./overview.ts";
 import { LongOperations } from "./progress.ts";
 import type { SlowCalls } from "./slow_calls.ts";
@@ -75,6 +75,7 @@ export const inspectService = implement(Inspect, setUp, {
   },
   search: { ...LOCAL_READ, access: "request", audit: aboutPrefix, handle: search },
   space: { ...LOCAL_READ, access: "request", audit: aboutPrefix, handle: space },
+  largestKey: { ...LOCAL_READ, access: "monitor", handle: largestKey },
   slowCalls: {
     ...LOCAL_READ,
     access: "user",

@@ -714,7 +714,7 @@ export const DOCTOR_ROWS = {
   HISTORY_UNCHECKED: [
     "warning",
     "reaches back only {ageMs}, and was not checked for a key that displaces the others",
-    "run `doctor` as root, with a longer --command-timeout if the store is large. `top` shows the busiest keys",
+    "run `doctor` as root or with the role keelson:monitor, and with a longer --command-timeout if the store is large. `top` shows the busiest keys",
   ],
   RETENTION_PARTIAL: [
     "warning",

@@ -90,7 +90,7 @@ export function hotKeyCondition(
   if (!pages.some(isCrowded)) return undefined;
   const ageMs = Math.ceil(historyAgeMs / 1000) * 1000;
   if (shortHistory === undefined) return condition("HISTORY_UNCHECKED", { ageMs });
-  const largest = shortHistory.uses.at(0);
+  const largest = shortHistory.key;
   if (largest === undefined || largest.history_size < HOT_KEY_SIZE_MIN) return undefined;
   const percent = Number(100n * largest.history_size / shortHistory.total!.history_size);
   if (percent < HOT_KEY_PERCENT) return undefined;

@@ -1,9 +1,9 @@
 /** Reads what the stored history shows about compactions. Unlike a member's metrics, that outlasts a restart. */
 
+import { isMonitor } from "../../base/privileges.ts";
 import { COMPACTOR_KEY } from "../../base/reserved_keys.ts";
-import { Inspect, KV, type SpaceResponse } from "../../client/messages/mod.ts";
+import { Inspect, KV, type LargestKeyResponse } from "../../client/messages/mod.ts";
 import type { ClientSettings } from "../../connection/mod.ts";
-import { flatDelimiter } from "../flat_delimiter.ts";
 import type { Survey } from "../overview/mod.ts";
 import { askAny, keelsonsOf } from "./overview.ts";
 
@@ -22,9 +22,9 @@ export interface RetainedHistory {
   readonly compactorRevision?: number;
   /**
    * The key that takes the most space, and the total. It is read only if the history is short, since that takes a scan,
-   * and only for root, since the scan counts only the keys that the caller may read.
+   * and only for root and monitors.
    */
-  readonly shortHistory?: Pick<SpaceResponse, "uses" | "total">;
+  readonly shortHistory?: LargestKeyResponse;
 }
 
 export async function readRetainedHistory(survey: Survey, settings: ClientSettings): Promise<RetainedHistory> {
@@ -40,9 +40,9 @@ export async function readRetainedHistory(survey: Survey, settings: ClientSettin
       return Number(kvs[0]?.mod_revision ?? 0n);
     }),
     askAny(isShort ? members : [], settings, async (caller, signal) => {
-      if (!(await caller.call(Inspect.whoAmI, {}, { signal })).is_admin) return undefined;
-      const request = { delimiter: flatDelimiter(), limit: 1n };
-      return (await Array.fromAsync(caller.stream(Inspect.space, request, { signal }))).at(-1);
+      // A denied call would be recorded in the audit log.
+      if (!isMonitor(await caller.call(Inspect.whoAmI, {}, { signal }))) return undefined;
+      return await caller.call(Inspect.largestKey, {}, { signal });
     }),
   ]);
   return { compactRevision: survey.compactRevision, agedRevision, compactorRevision, shortHistory };

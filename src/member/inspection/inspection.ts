@@ -9,7 +9,7 @@ import { type FolderPage, type FolderQuery, listFolder } from "./folder.ts";
 import { type LeasePage, type LeaseQuery, listLeases } from "./leases.ts";
 import { InspectionError, Reader } from "./reader.ts";
 import { search, type SearchProgress, type SearchQuery } from "./search.ts";
-import { measureSpace, type SpaceProgress, type SpaceQuery } from "./space.ts";
+import { measureLargestKey, measureSpace, type SpaceProgress, type SpaceQuery } from "./space.ts";
 
 export interface InspectionParts {
   readonly replica: Replica;
@@ -61,6 +61,11 @@ export class Inspection {
 
   space(caller: Caller, query: SpaceQuery): ReportingSteps<SpaceProgress> {
     return measureSpace(new Reader(this.#parts.replica, caller), query);
+  }
+
+  /** This counts all keys, so only a monitor may get the result. */
+  largestKey(): ReportingSteps<SpaceProgress> {
+    return measureLargestKey(this.#parts.replica);
   }
 }
 

@@ -1,6 +1,7 @@
-import { latin1 } from "../../base/bytes.ts";
+import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { RecordView } from "../../state/mvcc/mod.ts";
+import type { Replica } from "../common/mod.ts";
 import { folderEnd } from "./folder.ts";
 import type { Reader } from "./reader.ts";
 import { clip, includes, prefixSpan } from "../../base/key_spans.ts";
@@ -12,7 +13,7 @@ const SPACE_NAME_SIZE_MAX = 256;
 
 export interface SpaceQuery {
   readonly prefix: Uint8Array;
-  /** The separator of folder names. It must not be empty. */
+  /** The separator of folder names. It must not be empty, unless `endOf` ignores it. */
   readonly delimiter: Uint8Array;
   readonly limit: number;
 }
@@ -88,9 +89,24 @@ export function* measureSpace(
   yield* measureSpace(reader, query, endOf);
 }
 
+/** Like `measureSpace`, but finds the largest single key of the whole store, without regard to permissions. */
+export function measureLargestKey(replica: Replica): Generator<SpaceProgress, void, undefined> {
+  const reader = {
+    get store() {
+      return replica.keyspace.store;
+    },
+    spans: () => [prefixSpan(EMPTY_BYTES)],
+  };
+  const query = { prefix: EMPTY_BYTES, delimiter: EMPTY_BYTES, limit: 1 };
+  return measureSpace(reader, query, (key) => truncatedEnd(key, 0, undefined));
+}
+
 /** Like `folderEnd`, but truncates a very long name, which then stands for all keys with that prefix. */
 function measuredEnd(key: Uint8Array, prefixSize: number, delimiter: Uint8Array): number | undefined {
-  const end = folderEnd(key, prefixSize, delimiter);
+  return truncatedEnd(key, prefixSize, folderEnd(key, prefixSize, delimiter));
+}
+
+function truncatedEnd(key: Uint8Array, prefixSize: number, end: number | undefined): number | undefined {
   const endMax = prefixSize + SPACE_NAME_SIZE_MAX;
   return (end ?? key.length) > endMax ? endMax : end;
 }

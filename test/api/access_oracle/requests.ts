@@ -277,6 +277,7 @@ const SOURCES = [
   source(1, Inspect.method.series, NOTHING),
   source(1, Inspect.method.clients, NOTHING),
   source(1, Inspect.method.lastRenewals, NOTHING),
+  source(1, Inspect.method.largestKey, NOTHING),
   source(1, Inspect.method.revisionAt, NOTHING),
   source(1, Inspect.method.listLeases, NOTHING),
   source(1, Inspect.method.listUsers, () => ({ role: "root" })),

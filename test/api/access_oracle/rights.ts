@@ -318,6 +318,7 @@ rule(Inspect.method.series, user);
 rule(Inspect.method.revisionAt, user);
 rule(Inspect.method.listUsers, admin);
 rule(Inspect.method.top, monitor);
+rule(Inspect.method.largestKey, monitor);
 rule(Inspect.method.clients, monitor);
 rule(Inspect.method.lastRenewals, monitor);
 // They leave out what the user may not read: see test/api/inspect.

@@ -183,8 +183,8 @@ test.each(
     ["COMPACTED_BY_KUBERNETES", 9e6, 1e7, undefined],
   ] as const,
 )("with %s, doctor judges a key with %d of a short history's %d bytes", (code, size, total, text) => {
-  const uses = [{ name: utf8("hot"), history_size: BigInt(size) }];
-  const shortHistory = { uses, total: { history_size: BigInt(total) } } as never;
+  const key = { name: utf8("hot"), history_size: BigInt(size) };
+  const shortHistory = { key, total: { history_size: BigInt(total) } } as never;
   const found = hotKeyCondition(surveyOf(THREE, { historyAgeMs: 7500 }), [pageWithUsed(1e7)], conditionOf(code), {
     shortHistory,
   });

@@ -1,6 +1,7 @@
 /** What the roles keelson:monitor and keelson:compactor let an operator's commands do, and what they do not. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { utf8Text } from "../../../src/base/bytes.ts";
 import { readRetainedHistory } from "../../../src/cli/health/retained_history.ts";
 import { survey } from "../../../src/cli/overview/mod.ts";
 import { CLIENT_FLAGS, readSettings } from "../../../src/connection/mod.ts";
@@ -25,7 +26,8 @@ beforeAll(async () => {
       `user grant-role ${name} keelson:${name}`,
     ]),
     ...["user add root:word", "user grant-role root root", "user add other:word"],
-    ...["namespace create shop --prefix /shop/", `put /shop/a ${VALUE}`, `put /shop/b ${VALUE}`, "auth enable"],
+    ...["namespace create shop --prefix /shop/", `put /shop/a ${VALUE}`, `put /shop/b ${VALUE}`],
+    ...[`put /shop/a ${VALUE.repeat(100)}`, `put /shop/a ${VALUE}`, "auth enable"],
   ];
   for (const line of setUp) expect((await ctl(line)).code).toBe(0);
 });
@@ -74,14 +76,14 @@ test.each([
   expect(error).not.toContain("grant-permission");
 });
 
-test.each([["root", true], ["monitor", false], ["other", false]])(
-  "for %s, doctor measures a key's share of the history: %p",
-  async (user, isMeasured) => {
+test.each([["root", "/shop/a"], ["monitor", "/shop/a"], ["other", undefined]])(
+  "for %s, doctor finds the key with the largest share of the history: %p",
+  async (user, key) => {
     const flags = new FlagValues(CLIENT_FLAGS);
     parseFlags(["--endpoints", server.url, "--user", `${user}:word`, "--command-timeout", "2m"], flags);
     const settings = await readSettings(flags, { environment: {} } as never);
     const { shortHistory } = await readRetainedHistory({ ...await survey(settings), historyAgeMs: 1 }, settings);
-    expect(shortHistory !== undefined).toBe(isMeasured);
+    expect(shortHistory && utf8Text(shortHistory.key!.name)).toBe(key);
   },
 );
 

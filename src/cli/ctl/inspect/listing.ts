@@ -10,7 +10,6 @@ import { EtcdError } from "../../../client/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
 import { badFeature, type Console, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { alignLeft, alignRight, columnWidth, harmlessJson, tableText } from "../../../terminal/output/mod.ts";
-import { flatDelimiter } from "../../flat_delimiter.ts";
 import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 
 /** The largest page that a member returns. */
@@ -99,9 +98,9 @@ export function tellUnheard(console: Console, names: readonly string[], what: st
   console.error(`Missing: the ${what} of ${names.map(cellText).join(", ")} (down, etcd, or an older Keelson).\n`);
 }
 
-/** With `--recursive`, returns a delimiter that forms no folders. */
+/** With `--recursive`, returns a random delimiter. No key contains it, so the member forms no folders. */
 export function delimiterOf({ flags }: Invocation): Uint8Array | undefined {
-  return flags.boolean("recursive") ? flatDelimiter() : undefined;
+  return flags.boolean("recursive") ? crypto.getRandomValues(new Uint8Array(16)) : undefined;
 }
 
 /** Returns `--limit`, for which 0 means none. */

@@ -1,6 +1,6 @@
 /** Finds out who has last renewed the leases that `locks` and `leases` show. */
 
-import { PRIVILEGE_ROLES } from "../../../base/privileges.ts";
+import { isMonitor } from "../../../base/privileges.ts";
 import { formatDuration } from "../../../base/text/duration.ts";
 import { Inspect, type LastRenewalsResponse } from "../../../client/messages/mod.ts";
 import { EtcdError } from "../../../client/mod.ts";
@@ -37,7 +37,7 @@ export async function readRenewers(
   // A denied call would be recorded in the audit log.
   const who = await read(Inspect.whoAmI, {}).catch(noteMissing);
   const pages: Promise<LastRenewalsResponse | undefined>[] = [];
-  if (who?.is_admin || who?.roles.includes(PRIVILEGE_ROLES.monitor)) {
+  if (isMonitor(who)) {
     // The pages are requested at once, because each may wait for a silent member.
     while (ids.length > 0) {
       pages.push(read(Inspect.lastRenewals, { ids: ids.splice(0, Number(PAGE_MAX)) }).catch(noteMissing));

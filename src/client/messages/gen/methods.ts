@@ -81,6 +81,7 @@ export const Inspect = /* @__PURE__ */ removable(() => ({
   revisionAt: repeatable("/keelson.v1.Inspect/RevisionAt", tables.RevisionAtRequest, tables.RevisionAtResponse),
   search: repeatable("/keelson.v1.Inspect/Search", tables.SearchRequest, tables.SearchResponse),
   space: repeatable("/keelson.v1.Inspect/Space", tables.SpaceRequest, tables.SpaceResponse),
+  largestKey: repeatable("/keelson.v1.Inspect/LargestKey", tables.LargestKeyRequest, tables.LargestKeyResponse),
   slowCalls: repeatable("/keelson.v1.Inspect/SlowCalls", tables.SlowCallsRequest, tables.SlowCall),
   top: repeatable("/keelson.v1.Inspect/Top", tables.TopRequest, tables.TopResponse),
   clients: repeatable("/keelson.v1.Inspect/Clients", tables.ClientsRequest, tables.ClientsResponse),

@@ -857,6 +857,15 @@ export const Use = /* @__PURE__ */ schema("Use", () => ({
 }));
 export type Use = Of<typeof Use>;
 
+export const LargestKeyRequest = /* @__PURE__ */ schema("LargestKeyRequest", () => ({}));
+export type LargestKeyRequest = Of<typeof LargestKeyRequest>;
+
+export const LargestKeyResponse = /* @__PURE__ */ schema("LargestKeyResponse", () => ({
+  key: message(1, () => Use),
+  total: message(2, () => Use),
+}));
+export type LargestKeyResponse = Of<typeof LargestKeyResponse>;
+
 export const SlowCallsRequest = /* @__PURE__ */ schema("SlowCallsRequest", () => ({}));
 export type SlowCallsRequest = Of<typeof SlowCallsRequest>;
 

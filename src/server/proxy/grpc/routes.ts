@@ -133,6 +133,7 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     revisionAt: NOT_SERVED,
     search: NOT_SERVED,
     space: NOT_SERVED,
+    largestKey: NOT_SERVED,
     slowCalls: NOT_SERVED,
     top: NOT_SERVED,
     clients: NOT_SERVED,

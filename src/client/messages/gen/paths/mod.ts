@@ -59,6 +59,7 @@ export const KEELSON_V1_INSPECT_LIST_USERS = "/keelson.v1.Inspect/ListUsers";
 export const KEELSON_V1_INSPECT_REVISION_AT = "/keelson.v1.Inspect/RevisionAt";
 export const KEELSON_V1_INSPECT_SEARCH = "/keelson.v1.Inspect/Search";
 export const KEELSON_V1_INSPECT_SPACE = "/keelson.v1.Inspect/Space";
+export const KEELSON_V1_INSPECT_LARGEST_KEY = "/keelson.v1.Inspect/LargestKey";
 export const KEELSON_V1_INSPECT_SLOW_CALLS = "/keelson.v1.Inspect/SlowCalls";
 export const KEELSON_V1_INSPECT_TOP = "/keelson.v1.Inspect/Top";
 export const KEELSON_V1_INSPECT_CLIENTS = "/keelson.v1.Inspect/Clients";
