@@ -51,13 +51,7 @@ export class Release {
       "--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection",
       "--authorization-mode=RBAC",
     ], program);
-    const kubeconfig = {
-      "current-context": "test",
-      contexts: [{ name: "test", context: { cluster: "test", user: "admin", namespace: NAMESPACE } }],
-      clusters: [{ name: "test", cluster: { server: api.url, "certificate-authority": files.authority } }],
-      users: [{ name: "admin", user: { "client-certificate": files.certificate, "client-key": files.key } }],
-    };
-    file("kubeconfig", JSON.stringify(kubeconfig));
+    file("kubeconfig", JSON.stringify(api.kubeconfig(files, NAMESPACE)));
     const release = new Release(api, context.directory);
     const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
     await release.send("POST", "/api/v1/namespaces", { metadata: { name: NAMESPACE, labels } });

@@ -108,6 +108,16 @@ export class ApiServer implements Running {
     return this.#process.logTail();
   }
 
+  /** Returns the content of a kubeconfig file for a client with the certificate in `files`. */
+  kubeconfig(files: IdentityFiles, namespace = "default"): object {
+    return {
+      "current-context": "test",
+      contexts: [{ name: "test", context: { cluster: "test", user: "admin", namespace } }],
+      clusters: [{ name: "test", cluster: { server: this.url, "certificate-authority": files.authority } }],
+      users: [{ name: "admin", user: { "client-certificate": files.certificate, "client-key": files.key } }],
+    };
+  }
+
   async call(method: string, path: string, body?: unknown): Promise<Answer> {
     const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
     const response = await this.#fetch(path, {
