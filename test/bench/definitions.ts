@@ -55,6 +55,8 @@ export interface Scale {
   readonly observers: number;
   /** Connections of the rows browsers-*. */
   readonly browsers: number;
+  /** Connections of the row clients-listed. */
+  readonly listedConnections: number;
   /** Pages of the rows pages-*. */
   readonly pages: number;
   /** The size of the file that etcd leaves for a first start. */
@@ -93,6 +95,7 @@ export const FULL: Scale = {
   tokens: 20_000,
   observers: 1200,
   browsers: 15_000,
+  listedConnections: 1000,
   pages: 10_000,
   takeoverMegabytes: 2000,
   bulkKeys: 100_000,
@@ -129,6 +132,7 @@ export const SMOKE: Scale = {
   tokens: 500,
   observers: 60,
   browsers: 300,
+  listedConnections: 200,
   pages: 300,
   takeoverMegabytes: 100,
   bulkKeys: 2000,

@@ -3,6 +3,7 @@ import { AUDIT_GROUPS, AUDIT_ROWS } from "./audit_rows.ts";
 import { BROWSER_GROUPS, BROWSER_ROWS } from "./browser_rows.ts";
 import { BULK_GROUPS, BULK_ROWS } from "./bulk_rows.ts";
 import { CLIENT_GROUPS, CLIENT_ROWS } from "./client_rows.ts";
+import { CENSUS_GROUPS, CENSUS_ROWS } from "./census_rows.ts";
 import { CLUSTER_GROUPS, CLUSTER_ROWS } from "./cluster_rows.ts";
 import type { ClusterGroup, Group, Row } from "./definitions.ts";
 import { DEGRADED_GROUPS, DEGRADED_ROWS } from "./degraded_rows.ts";
@@ -46,6 +47,7 @@ export const ROWS: Row[] = [
   ...TRANSFER_ROWS,
   ...NAMESPACE_ROWS,
   ...INSPECTION_ROWS,
+  ...CENSUS_ROWS,
   ...AUDIT_ROWS,
   ...TAKEOVER_ROWS,
   ...CLUSTER_ROWS,
@@ -75,6 +77,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...TRANSFER_GROUPS,
   ...NAMESPACE_GROUPS,
   ...INSPECTION_GROUPS,
+  ...CENSUS_GROUPS,
   ...AUDIT_GROUPS,
   ...TAKEOVER_GROUPS,
   ...CLUSTER_GROUPS,
