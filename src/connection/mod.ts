@@ -9,7 +9,7 @@
  * 2. The credentials of a context reach only the cluster of that context.
  *
  * Read in this order: client_flags, environment, context_file, context, endpoint, tls_settings, settings, open_caller,
- * session, member_list, member_page, peer_metrics; for failures explain, error_text, remedies/, connection_problem,
+ * session, keelson_endpoints, member_list, member_page, peer_metrics; for failures explain, error_text, remedies/, connection_problem,
  * tls_advice, diagnosis.
  */
 
@@ -27,6 +27,7 @@ export { speaksTls } from "./endpoint.ts";
 export { variableName } from "./environment.ts";
 export { diagnose, readConditions } from "./diagnosis.ts";
 export { explain, headline, problemsOf, withFirstLine } from "./explain.ts";
+export { askAllMembers, KeelsonEndpoints } from "./keelson_endpoints.ts";
 export { openCaller } from "./open_caller.ts";
 export { listsMembers, type MemberList, requireMembers } from "./member_list.ts";
 export { type Page, readMetric, readPage } from "./member_page.ts";

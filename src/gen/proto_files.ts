@@ -1454,6 +1454,12 @@ service Inspect {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
+  // Returns the secrets that each member has loaded, and the CAs of its recent clients, for \`keelson secret rotate\`. It
+  // needs the role keelson:monitor, or root.
+  rpc SecretUse(SecretUseRequest) returns (SecretUseResponse) {
+    option (keelson.options.v1.client) = {repeatable: true};
+    option (keelson.options.v1.gateway) = {};
+  }
   // Returns the clients that last renewed some leases, at any member. It needs the role keelson:monitor, or root.
   rpc LastRenewals(LastRenewalsRequest) returns (LastRenewalsResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
@@ -2097,6 +2103,51 @@ message ClientCertificate {
   // The common name of the CA that issued it.
   string ca = 3;
   int64 expiry_ms = 4;
+}
+
+message SecretUseRequest {
+  // The name of a CA. If a member has more clients than it can list, it first omits those with certificates of this CA.
+  string ca = 1;
+}
+
+message SecretUseResponse {
+  // The members that have responded, sorted by name.
+  repeated MemberSecretUse members = 1;
+  // The names of the other members, which are down, or run etcd or a release without this method.
+  repeated string unheard_members = 2;
+}
+
+// The secrets and the recent TLS clients of one member.
+message MemberSecretUse {
+  // The member's name.
+  string member = 1;
+  // The client CAs of the secrets in use, the signing one first. Empty if the member has no secret.
+  repeated string cas = 2;
+  // Whether the member ignores its secret file, because that is invalid or has none of the secrets in use.
+  bool is_file_ignored = 3;
+  // At most 5000 clients.
+  repeated RecentClient clients = 4;
+  // For how long \`clients\` is complete: since the member's start, or since it last saw a client that it has forgotten.
+  // This does not cover clients without a certificate from a secret, of which a thread remembers the last 100.
+  int64 recorded_ms = 5;
+  // Whether a thread did not respond, or \`clients\` has no space for some that lack a certificate of the request's CA.
+  bool is_partial = 6;
+}
+
+// The open and closed TLS connections from one address with the same kind of certificate.
+message RecentClient {
+  // The certificate's common name. Without a certificate, the user of the latest connection, if it had one.
+  string name = 1;
+  string address = 2;
+  // The CA of the certificate. Empty if the client presented none, or one that does not come from a secret.
+  string ca = 3;
+  // If the client made its certificate from a secret file, the client CAs of all secrets in that file.
+  repeated string held_cas = 4;
+  uint32 open_count = 5;
+  // How long ago the latest connection was opened.
+  int64 opened_age_ms = 6;
+  // How long ago the client was last connected; 0 if it still is.
+  int64 idle_ms = 7;
 }
 
 message LastRenewalsRequest {

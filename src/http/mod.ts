@@ -55,4 +55,9 @@ export { ConnectionLimit } from "./server/connection_limit.ts";
 export { Listener, ListenError, type ListenUrl } from "./server/listener.ts";
 export { OperationsServer } from "./server/operations_server.ts";
 export { assemble, divide, frontOptions, type FrontPlan } from "./server/relayed.ts";
-export { type Census, type ConnectionFilter, joinCensuses } from "./server/open_connections.ts";
+export {
+  type Census,
+  type ConnectionFilter,
+  type ConnectionObserver,
+  joinCensuses,
+} from "./server/open_connections.ts";

@@ -6,7 +6,12 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { type MemberClients, MemberClientsSchema } from "../gen/keelson/v1/inspect_pb.ts";
+import {
+  type MemberClients,
+  MemberClientsSchema,
+  type MemberSecretUse,
+  MemberSecretUseSchema,
+} from "../gen/keelson/v1/inspect_pb.ts";
 import type { Applier } from "../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import { AlarmType } from "../state/keyspace/mod.ts";
@@ -48,6 +53,7 @@ export interface Subsystems {
   readonly metrics: MemberMetrics;
   readonly load: LoadMeter;
   readonly clients: (filter: string) => Promise<MemberClients>;
+  readonly secretUse: (ca: string) => Promise<MemberSecretUse>;
   readonly loop: Loop;
   readonly disk: DiskHealth;
 }
@@ -150,6 +156,7 @@ export function assemble(
     load: (isByAddress) => load.measure(isByAddress),
     clients: (filter) => clients(filter),
     lastRenewals: (ids) => facade.leases.lastRenewals(ids),
+    secretUse: (ca) => secretUse(ca),
     capacity: (report) => capacity.peers.respond(report),
     tokens: (request) => tokens.respond(request),
     makeSpace: () => database.space.reclaim(),
@@ -211,6 +218,8 @@ export function assemble(
   const load: LoadMeter = new LoadMeter(options.clock);
   const clients = async (filter: string): Promise<MemberClients> =>
     create(MemberClientsSchema, await options.clients?.(filter));
+  const secretUse = async (ca: string): Promise<MemberSecretUse> =>
+    create(MemberSecretUseSchema, await options.secretUse?.(ca));
   const metrics: MemberMetrics = new MemberMetrics({
     ...common,
     conditions,
@@ -312,6 +321,7 @@ export function assemble(
     metrics,
     load,
     clients,
+    secretUse,
     loop,
     disk,
   };

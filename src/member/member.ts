@@ -6,6 +6,7 @@ import type { WireWriter } from "../base/varint.ts";
 import {
   type LastRenewalsResponse,
   type MemberClients,
+  type MemberSecretUse,
   type MemberState,
   MemberStateSchema,
   type RevisionAtResponse,
@@ -288,6 +289,11 @@ export class Member implements MemberDatabase {
   async lastRenewalsAt(id: bigint, leaseIds: bigint[]): Promise<LastRenewalsResponse | undefined> {
     const { peerClient } = this.#parts.cluster;
     return id === this.id ? this.facade.leases.lastRenewals(leaseIds) : await peerClient.lastRenewals(id, leaseIds);
+  }
+
+  /** Lists a member's secrets and recent clients. See keelson.v1.SecretUseRequest for `ca`. */
+  secretUseOf(id: bigint, ca: string): Promise<MemberSecretUse | undefined> {
+    return id === this.id ? this.#parts.secretUse(ca) : this.#parts.cluster.peerClient.secretUse(id, ca);
   }
 
   /** Writes the header of a response that is not about the keyspace, as field 1: it has no revision. */

@@ -42,6 +42,7 @@ export {
   ProgressLog,
   type Protection,
   READ_ONLY_TXN,
+  type SecretUseReport,
   type Settle,
 } from "./common/mod.ts";
 export {

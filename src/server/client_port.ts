@@ -16,12 +16,14 @@ import {
 } from "../http/mod.ts";
 import type { Logger } from "../io/log.ts";
 import { CAN_PASS_CONNECTIONS, descriptorLimit, systemClock, systemEntropy, systemNetwork } from "../io/system/mod.ts";
-import type { ClientsReport } from "../member/mod.ts";
+import type { ClientsReport, SecretUseReport } from "../member/mod.ts";
 import { Budget } from "../transport/admission/mod.ts";
 import { type CertificateUse, namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
 import { connectionFilter } from "./clients/filter.ts";
+import type { ClientRecord } from "./clients/recent_clients.ts";
 import type { RecentRefusals } from "./clients/refusals.ts";
 import { clientsReport } from "./clients/report.ts";
+import { secretUseReport, watchSecretUse } from "./clients/secret_use.ts";
 import { consoleFiles } from "./console_page.ts";
 import { connectionsFor } from "./descriptors.ts";
 import { autoFrontCount } from "./thread_counts.ts";
@@ -33,12 +35,14 @@ export class ClientPort {
   readonly #server: ClientServer;
   readonly #security: Security | undefined;
   readonly #refusals: RecentRefusals;
+  readonly #record: (() => Promise<ClientRecord>) | undefined;
 
   private constructor(server: ClientServer, fronts: Fronts, security: Security | undefined, refusals: RecentRefusals) {
     this.#refusals = refusals;
     this.#server = server;
     this.fronts = fronts;
     this.#security = security;
+    this.#record = watchSecretUse(server, security);
   }
 
   /** Opens the sockets, like `ClientServer.open`. */
@@ -105,6 +109,14 @@ export class ClientPort {
     const own = this.#server.connections.census(connectionFilter(filter), systemClock);
     const censuses = [...this.fronts.censuses(filter), own];
     return clientsReport(await Promise.all(censuses), this.#refusals.list(filter));
+  }
+
+  /** Makes all threads and `peer` load the secret file, and then responds to keelson.v1.SecretUseRequest. */
+  async secretUse(ca: string, peer: Security): Promise<SecretUseReport> {
+    if (this.#record === undefined) return {};
+    const [records] = await Promise.all([Promise.all([this.#record(), ...this.fronts.records()]), peer.reloadSecret()]);
+    const { derivedCaNames, ignoresSecretFile } = this.#security!;
+    return { cas: [...derivedCaNames], isFileIgnored: ignoresSecretFile, ...secretUseReport(records, ca) };
   }
 
   start(options: ClientServerOptions): void {

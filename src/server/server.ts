@@ -33,7 +33,13 @@ import {
   systemEntropy,
   systemNetwork,
 } from "../io/system/mod.ts";
-import { type AccessOptions, type ClusterOrigin, Member, type ProcessStatistics } from "../member/mod.ts";
+import {
+  type AccessOptions,
+  type ClusterOrigin,
+  Member,
+  type ProcessStatistics,
+  type SecretUseReport,
+} from "../member/mod.ts";
 import { Wal } from "../storage/wal/mod.ts";
 import { idText } from "../cluster/membership/mod.ts";
 import { type Transport, urlAsker } from "../cluster/peer/mod.ts";
@@ -106,7 +112,7 @@ export async function startServer(
   });
   const refusals = new RecentRefusals(systemClock);
   const onHandshakeRefused = (refused: RefusedHandshake): void => {
-    if (refused.endpoint === "client") refusals.note(refused.remoteAddress, refused.error, refused.certificate);
+    if (refused.endpoint === "client") refusals.note(refused.remoteAddress, refused.error, refused);
     if (audit !== undefined) auditHandshake(audit, refused);
   };
   const security = await openSecurity(config, log, onHandshakeRefused);
@@ -219,6 +225,7 @@ export async function startServer(
           ...processConditions({ ...watched(), ...state, frontStall, certificates, backup: backup?.statistics }),
           ...new Map(files.map((one) => [JSON.stringify([one.code, one.facts]), one])).values(),
           ...authentication.conditions,
+          ...refusals.conditions,
           ...live.conditions,
           ...keyConditions(),
           ...security.client?.publicNameConditions() ?? [],
@@ -227,6 +234,7 @@ export async function startServer(
         ];
       },
       clients: (filter) => front!.clients(filter),
+      secretUse: (ca) => front!.secretUse(ca, security.peer),
       live,
       security: security.peer,
       log,
@@ -329,6 +337,7 @@ interface MemberStart {
   readonly threadsSize: () => number;
   readonly statistics: () => ProcessStatistics;
   readonly clients: ClientPort["clients"];
+  readonly secretUse: (ca: string) => Promise<SecretUseReport>;
   readonly conditions: () => Condition[];
   readonly onFatal: (reason: Error) => void;
   readonly onWait: (reasons: readonly Condition[]) => void;
@@ -366,6 +375,7 @@ async function startMember(start: MemberStart): Promise<Member> {
     peerUrls: config.initialAdvertisePeerUrls.map((url) => url.text),
     clientUrls: config.advertiseClientUrls.map((url) => url.text),
     clients: start.clients,
+    secretUse: start.secretUse,
     clusterToken: piloted?.clusterToken ?? config.initialClusterToken,
     transport,
     origin: async () => {

@@ -91,6 +91,14 @@ export const inspectService = implement(Inspect, setUp, {
     },
   },
   lastRenewals: { ...LOCAL_READ, access: "monitor", handle: lastRenewals },
+  secretUse: {
+    ...LOCAL_READ,
+    access: "monitor",
+    async handle({ ca }, { member }) {
+      const { heard, unheardMembers } = await askAll(member.members, (id) => member.secretUseOf(id, ca));
+      return { members: heard.map(({ name, report }) => ({ ...report, member: name })), unheardMembers };
+    },
+  },
   series: {
     ...LOCAL_READ,
     access: "user",

@@ -110,6 +110,8 @@ const PRIVATE_CODES: readonly string[] = [
   "BACKUP_KEY_UNUSABLE",
   "BACKUP_ROTATION_FAILING",
   "CLIENT_CERTIFICATE_EXPIRING",
+  "CLIENT_CERTIFICATE_REFUSED",
+  "CLIENT_DISTRUSTS_MEMBER",
 ] satisfies ConditionCode[];
 
 /** Returns whether only root may see a condition's facts, because they name users, roles, keys, files or settings. */

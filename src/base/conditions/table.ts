@@ -251,6 +251,16 @@ export const MEMBER_ROWS = {
     "has a client whose certificate expires soon[ (in {dayCount} day(s))][: {users}][, and {moreCount} more]",
     "issue a new certificate, and restart the client with it; `keelson status` shows root the names",
   ],
+  CLIENT_CERTIFICATE_REFUSED: [
+    "warning",
+    "has refused a client's certificate in the last 10 minutes[: {clients}][, and {moreCount} more]",
+    "`keelson clients` shows the reason. If the client should have access, issue a new certificate, and restart the client with it",
+  ],
+  CLIENT_DISTRUSTS_MEMBER: [
+    "warning",
+    "had its certificate refused by a client in the last 10 minutes[: {clients}][, and {moreCount} more]",
+    "give the client the current CA bundle, such as that of `keelson cert ca`, and restart it; check that the certificate has the name that it calls",
+  ],
   CA_EXPIRED: ["warning", "has an expired CA beside valid ones in {file}", "renew it, or remove it if it was replaced"],
   PUBLIC_CERTIFICATE_OVERLAPS: [
     "warning",

@@ -6,6 +6,7 @@ import { chosenContext, environmentBeside, readSecretFile } from "../../connecti
 import { badArguments, ExitCode, failed, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
+import { issuingSecret } from "./rotation_file.ts";
 
 /** RFC 5280's limit for a common name. */
 const NAME_LENGTH_MAX = 64;
@@ -30,9 +31,9 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
   const directory = flags.string("out");
   if (directory === "") throw badArguments("empty string is passed to --out option");
 
-  const { secrets, contextName } = await secretsOf(invocation);
+  const { secrets, issuing, contextName } = await secretsOf(invocation);
   const nowMs = Date.now();
-  const signer = await DerivedCa.of(secrets[0], "client");
+  const signer = await DerivedCa.of(issuing, "client");
   const made = await signer.issue({ commonName: user, hosts: [], usages: ["client"], lifetimeMs }, nowMs);
   const stem = join(directory, fileNameOf(user));
   const ca = { path: join(directory, "ca.crt"), text: await derivedBundle(secrets, "client"), mode: 0o644 };
@@ -59,15 +60,21 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
 }
 
 /** `contextName` is set if a context has supplied the secret. */
-async function secretsOf({ flags, console }: Invocation): Promise<{ secrets: Secrets; contextName?: string }> {
+async function secretsOf(
+  { flags, console }: Invocation,
+): Promise<{ secrets: Secrets; issuing: Uint8Array; contextName?: string }> {
   const context = flags.isSet("secret-file") && !flags.isSet("context") ? undefined : chosenContext(flags, console);
   const file = await readSecretFile(flags, environmentBeside(context, flags, console), console, context);
   if (file === "" && context !== undefined) {
     throw badArguments(`the context ${context.name} has no secret: pass the cluster's with --secret-file`);
   }
   if (file === "") throw badArguments("pass the cluster's secret with --secret-file or KEELSON_SECRET_FILE");
-  const secrets = readInput(() => watchSecrets(file, () => {}).current, ExitCode.BAD_ARGUMENTS);
-  return { secrets, contextName: flags.isSet("secret-file") ? undefined : context?.name };
+  const { current: secrets, contents } = readInput(() => watchSecrets(file, () => {}), ExitCode.BAD_ARGUMENTS);
+  return {
+    secrets,
+    issuing: issuingSecret(contents.files[0]),
+    contextName: flags.isSet("secret-file") ? undefined : context?.name,
+  };
 }
 
 /** Derives a file name from a user name. It cannot escape the directory on any system, or collide with ca.crt. */

@@ -1,32 +1,60 @@
 /**
  * `keelson secret` and `keelson cert`: the cluster secret, and certificates from it for programs that cannot take the
- * secret. No command here connects to a member.
+ * secret.
  *
  * Invariants
  * 1. A private key is readable by its owner only, from the moment its file exists.
- * 2. No file is replaced without --force.
+ * 2. No certificate or key is replaced without --force.
+ * 3. The stage of a rotation is recorded in the secret file, and nowhere else.
  *
- * Read in this order: secret, cert.
+ * Read in this order: secret, cert; rotation_file, obstacles, rotate, rotation_text.
  */
 
 import type { Command, Invocation } from "../../terminal/command_line/mod.ts";
 
-const YEAR_MS = 365 * 24 * 3_600_000;
+const DAY_MS = 24 * 3_600_000;
+const YEAR_MS = 365 * DAY_MS;
 
 const SECRET: Command = {
   name: "secret",
   group: "Cluster",
-  summary: "Generates a cluster secret",
+  summary: "Generates or rotates a cluster secret",
   examples: ["secret new > secret"],
   subcommands: [{
     name: "new",
     completes: [],
     summary: "Prints a new cluster secret",
-    examples: ["secret new > secret", "secret new >> secret"],
+    examples: ["secret new > secret"],
     description: "Prints a new secret for --secret-file. Its holder has full control of the cluster.\n" +
       "A new file that the output is redirected to becomes readable by its owner only.",
     argumentCount: 0,
     run: async (invocation) => (await import("./secret.ts")).printNewSecret(invocation),
+  }, {
+    name: "rotate",
+    completes: [],
+    summary: "Takes the next step of a rotation of the cluster secret",
+    examples: [
+      "secret rotate --start --secret-file secret",
+      "secret rotate --dry-run --secret-file secret",
+      "secret rotate --secret-file secret",
+    ],
+    description: "Changes the local --secret-file in three steps: it adds a new secret, makes that one sign,\n" +
+      "and removes the old one. After each, copy the file to every member. A step is refused, with the\n" +
+      "exit code 1, while a member lacks the file or a recent client would be locked out.",
+    argumentCount: 0,
+    flags: [
+      { name: "start", kind: "bool", usage: "begin a rotation" },
+      { name: "back", kind: "bool", usage: "abandon the rotation, and sign with the old secret again" },
+      { name: "dry-run", kind: "bool", usage: "show the stage and what prevents the next step, and write nothing" },
+      { name: "recent", kind: "duration", defaultValue: DAY_MS, usage: "how long a disconnected client counts" },
+      {
+        name: "clients-have-ca",
+        kind: "bool",
+        usage: "confirm that clients without a certificate have the new ca.crt",
+      },
+      { name: "force", kind: "bool", usage: "proceed despite any client, and despite members that do not report" },
+    ],
+    run: async (invocation) => (await import("./rotate.ts")).rotateSecret(invocation),
   }],
 };
 

@@ -37,13 +37,21 @@ interface Connection {
   readonly version: HttpVersion;
 }
 
+/** Learns of a new connection. The function that it returns is called when the connection has closed. */
+export type ConnectionObserver = (share: BudgetShare, stream: Connection["stream"]) => (() => void) | undefined;
+
 export class OpenConnections {
+  observer: ConnectionObserver | undefined = undefined;
   readonly #connections = new Map<BudgetShare, Connection>();
 
   /** Lists a connection until its share closes. */
   add(share: BudgetShare, stream: Connection["stream"], version: HttpVersion): void {
     this.#connections.set(share, { stream, version });
-    share.onClosed = () => this.#connections.delete(share);
+    const onClosed = this.observer?.(share, stream);
+    share.onClosed = () => {
+      this.#connections.delete(share);
+      onClosed?.();
+    };
   }
 
   /** Groups the connections that `isSelected`. */

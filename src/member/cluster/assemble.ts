@@ -27,6 +27,7 @@ export interface ClusterLinks
       | "load"
       | "clients"
       | "lastRenewals"
+      | "secretUse"
       | "revisionAt"
       | "capacity"
       | "tokens"

@@ -16,10 +16,13 @@ import {
   LastRenewalsResponseSchema,
   type MemberClients,
   MemberClientsSchema,
+  type MemberSecretUse,
+  MemberSecretUseSchema,
   MemberStateSchema,
   RevisionAtRequestSchema,
   type RevisionAtResponse,
   RevisionAtResponseSchema,
+  SecretUseRequestSchema,
   SeriesResponseSchema,
   type TopResponse,
   TopResponseSchema,
@@ -223,6 +226,13 @@ export class PeerClient {
   async lastRenewals(to: bigint, ids: bigint[]): Promise<LastRenewalsResponse | undefined> {
     const body = toBinary(LastRenewalsRequestSchema, create(LastRenewalsRequestSchema, { ids }));
     return read(LastRenewalsResponseSchema, await this.#ask(to, ENDPOINTS.lastRenewals, PEER_STATE_MS_MAX, body));
+  }
+
+  /** Asks a member for its secrets and recent clients. It may first have to wait for one of its threads. */
+  async secretUse(to: bigint, ca: string): Promise<MemberSecretUse | undefined> {
+    const body = toBinary(SecretUseRequestSchema, create(SecretUseRequestSchema, { ca }));
+    const response = await this.#ask(to, ENDPOINTS.secretUse, PEER_CLIENTS_MS_MAX, body);
+    return read(MemberSecretUseSchema, response);
   }
 
   /** Asks a member for the revisions that it has recorded around a time in milliseconds since 1970. */

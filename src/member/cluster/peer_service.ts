@@ -23,10 +23,13 @@ import {
   LastRenewalsResponseSchema,
   type MemberClients,
   MemberClientsSchema,
+  type MemberSecretUse,
+  MemberSecretUseSchema,
   MemberStateSchema,
   RevisionAtRequestSchema,
   type RevisionAtResponse,
   RevisionAtResponseSchema,
+  SecretUseRequestSchema,
   SeriesResponseSchema,
   type TopResponse,
   TopResponseSchema,
@@ -101,6 +104,7 @@ export interface PeerServiceParts
   readonly load: (isByAddress: boolean) => Promise<TopResponse>;
   readonly clients: (filter: string) => Promise<MemberClients>;
   readonly lastRenewals: (ids: readonly bigint[]) => LastRenewalsResponse;
+  readonly secretUse: (ca: string) => Promise<MemberSecretUse>;
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   /** Takes a peer's report of its capacity, and returns this member's. */
   readonly capacity: (report: Uint8Array) => Uint8Array;
@@ -153,6 +157,7 @@ export class PeerService {
       loadByAddress: async () => protobufResponse(TopResponseSchema, await parts.load(true)),
       clients: (request) => this.#clients(request),
       lastRenewals: (request) => this.#lastRenewals(request),
+      secretUse: (request) => this.#secretUse(request),
       revisionAt: (request) => this.#revisionAt(request),
       capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),
       tokens: (request) => this.#tokens(request),
@@ -184,6 +189,12 @@ export class PeerService {
     const request = readRequest(LastRenewalsRequestSchema, peerRequest);
     if ("status" in request) return request;
     return protobufResponse(LastRenewalsResponseSchema, this.#parts.lastRenewals(request.ids));
+  }
+
+  async #secretUse(peerRequest: PeerRequest): Promise<PeerResponse> {
+    const request = readRequest(SecretUseRequestSchema, peerRequest);
+    if ("status" in request) return request;
+    return protobufResponse(MemberSecretUseSchema, await this.#parts.secretUse(request.ca));
   }
 
   #revisionAt(peerRequest: PeerRequest): PeerResponse {

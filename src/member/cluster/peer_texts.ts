@@ -30,6 +30,8 @@ export const ENDPOINTS = {
   clients: post("/keelson/v1/clients", PROTOBUF_TYPE),
   /** Responds to a keelson.v1.LastRenewalsRequest with the renewals by this member's own clients. */
   lastRenewals: post("/keelson/v1/last-renewals", PROTOBUF_TYPE),
+  /** Responds to a keelson.v1.SecretUseRequest with this member's MemberSecretUse. */
+  secretUse: post("/keelson/v1/secret-use", PROTOBUF_TYPE),
   /** Looks up the revision at a given time. The request body is a RevisionAtRequest. */
   revisionAt: post("/keelson/v1/revision-at", PROTOBUF_TYPE),
   /** Two members exchange their CapacityReports, in the request and in the response. */

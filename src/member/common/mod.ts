@@ -51,6 +51,7 @@ export type {
   InitialMember,
   MemberOptions,
   Protection,
+  SecretUseReport,
 } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";

@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { MemberClientsSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import type { MemberClientsSchema, MemberSecretUseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Crypto } from "../../io/crypto.ts";
@@ -16,6 +16,9 @@ import type { ProcessStatistics } from "./process_statistics.ts";
 
 /** A member's connections and recent refusals. */
 export type ClientsReport = MessageInitShape<typeof MemberClientsSchema>;
+
+/** A member's secrets and recent TLS clients. */
+export type SecretUseReport = MessageInitShape<typeof MemberSecretUseSchema>;
 
 /** How much history is kept. */
 export type CompactionRetention =
@@ -195,6 +198,8 @@ export interface MemberOptions extends AccessOptions {
   readonly processConditions?: () => readonly Condition[];
   /** Lists the process's client connections for Inspect.Clients. Default: there are none. */
   readonly clients?: (filter: string) => Promise<ClientsReport>;
+  /** Responds to Inspect.SecretUse for this process. Default: it has no secret. */
+  readonly secretUse?: (ca: string) => Promise<SecretUseReport>;
   /** The `keelson recover` command line for this member's directories and backup, shown in advice to operators. */
   readonly recoverCommand?: string;
 

@@ -1,23 +1,33 @@
 /** Remembers the client connections that this member has refused recently. */
 
 import { remoteHost } from "../../base/addresses.ts";
+import { utf8 } from "../../base/bytes.ts";
+import { type Condition, condition } from "../../base/conditions/condition.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { CertificateSummary } from "../../transport/tls/mod.ts";
+import type { CertificateSummary, RefusedHandshake } from "../../transport/tls/mod.ts";
 
 export const REFUSALS_MAX = 100;
 export const REFUSAL_MEMORY_MS = 3_600_000;
+/** How long a refusal is a warning, as the conditions' texts say. A gRPC client retries at least every two minutes. */
+export const REFUSAL_WARNING_MS = 600_000;
+const SHOWN_CLIENTS_MAX = 5;
+const SHOWN_NAME_LENGTH_MAX = 64;
 
 /** Equal refusals are one entry, so that a client that retries does not displace the others. */
 export interface Refusal {
   readonly address: string;
   readonly reason: string;
   readonly certificate: CertificateSummary | undefined;
+  /** Whether it was the client that refused the member's certificate. */
+  readonly isDistrusted: boolean;
   readonly count: number;
   /** The time of the latest one, on the wall clock and on the monotonic clock. */
   readonly wallMs: number;
   readonly monotonicMs: number;
 }
 
+type Cause = Pick<RefusedHandshake, "certificate" | "isDistrusted">;
 type TimeSource = Pick<Clock, "wallMs" | "monotonicMs">;
 
 export class RecentRefusals {
@@ -29,7 +39,7 @@ export class RecentRefusals {
     this.#clock = clock;
   }
 
-  note(remoteAddress: string, reason: string, certificate?: CertificateSummary): void {
+  note(remoteAddress: string, reason: string, { certificate, isDistrusted = false }: Cause = {}): void {
     const address = remoteHost(remoteAddress);
     // A reason may contain the present time, so a certificate's refusals are one entry whatever their reasons.
     const key = JSON.stringify([address, certificate ?? reason]);
@@ -37,7 +47,7 @@ export class RecentRefusals {
     const count = earlier !== undefined && this.#isRecent(earlier) ? earlier.count + 1 : 1;
     const [wallMs, monotonicMs] = [this.#clock.wallMs(), this.#clock.monotonicMs()];
     this.#refusals.delete(key);
-    this.#refusals.set(key, { address, reason, certificate, count, wallMs, monotonicMs });
+    this.#refusals.set(key, { address, reason, certificate, isDistrusted, count, wallMs, monotonicMs });
     if (this.#refusals.size > REFUSALS_MAX) this.#refusals.delete(this.#refusals.keys().next().value!);
   }
 
@@ -48,7 +58,32 @@ export class RecentRefusals {
     );
   }
 
+  /** Warns of the clients that are locked out by their own certificate, or by the member's. */
+  get conditions(): Condition[] {
+    const nowMs = this.#clock.monotonicMs();
+    const latest = this.list("").filter(({ monotonicMs }) => nowMs - monotonicMs <= REFUSAL_WARNING_MS);
+    return [
+      warningOf("CLIENT_CERTIFICATE_REFUSED", latest.filter((one) => !one.isDistrusted && one.certificate)),
+      warningOf("CLIENT_DISTRUSTS_MEMBER", latest.filter((one) => one.isDistrusted)),
+    ].flatMap((one) => one ?? []);
+  }
+
   #isRecent({ monotonicMs }: Refusal): boolean {
     return this.#clock.monotonicMs() - monotonicMs <= REFUSAL_MEMORY_MS;
   }
+}
+
+function warningOf(
+  code: "CLIENT_CERTIFICATE_REFUSED" | "CLIENT_DISTRUSTS_MEMBER",
+  refusals: readonly Refusal[],
+): Condition | undefined {
+  if (refusals.length === 0) return undefined;
+  // A refused client chooses its certificate's name, so that is cut and escaped.
+  const all = new Set(
+    refusals.map(({ address, certificate }) =>
+      certificate?.name ? `${keyText(utf8(certificate.name.slice(0, SHOWN_NAME_LENGTH_MAX)))} at ${address}` : address
+    ),
+  );
+  const clients = [...all].sort().slice(0, SHOWN_CLIENTS_MAX);
+  return condition(code, { clients, moreCount: all.size - clients.length || undefined });
 }

@@ -43,6 +43,6 @@ function certificateOf(
   return { name, serial, ca, expiryMs: BigInt(summary.notAfterMs) };
 }
 
-function shortened(text: string): string {
+export function shortened(text: string): string {
   return text.slice(0, TEXT_LENGTH_MAX).toWellFormed();
 }

@@ -7,7 +7,10 @@ import { within } from "../../io/clock.ts";
 import type { DetachedConnection } from "../../io/net.ts";
 import { interruptConnection, systemClock, threadUrl } from "../../io/system/mod.ts";
 import { type CoreRelay, type LinkEnd, linkEnds } from "../../transport/rpc/relay/mod.ts";
+import type { ClientRecord } from "../clients/recent_clients.ts";
 import type { Adoption, FrontMetrics, FrontSetup, Order, Report } from "./messages.ts";
+
+type Reply = Extract<Report, { kind: "census" | "record" }>;
 
 /** How long after the deadline of a stop a thread may report that it has drained. */
 const DRAIN_GRACE_MS = 300;
@@ -23,8 +26,8 @@ export class Front {
   /** The thread's connections by remote address. A client may use one address and port for several listeners. */
   readonly #connections = new Map<string, DetachedConnection>();
   readonly #drained = Promise.withResolvers<true>();
-  readonly #censuses = new Map<number, (census: Census) => void>();
-  #censusCount = 0;
+  readonly #questions = new Map<number, (reply: Reply) => void>();
+  #questionCount = 0;
   #termination: Promise<unknown> | undefined;
   #reportCount = 0;
   #isStopped = false;
@@ -43,7 +46,7 @@ export class Front {
       Atomics.sub(setup.unreadCount, 0, 1);
       this.#reportCount++;
       if (report.kind === "stopped") this.#drained.resolve(true);
-      if (report.kind === "census") this.#censuses.get(report.id)?.(report.census);
+      if (report.kind === "census" || report.kind === "record") this.#questions.get(report.id)?.(report);
       if (report.kind === "closed") this.#onClosed(report.remoteAddress);
       if (!this.#isStopped) onReport(this, report);
     });
@@ -78,12 +81,22 @@ export class Front {
 
   /** Lists the thread's connections, like `OpenConnections.census`. Returns undefined if it does not respond. */
   async census(filter: string): Promise<Census | undefined> {
-    const id = this.#censusCount++;
-    const reported = new Promise<Census>((resolve) => this.#censuses.set(id, resolve));
-    this.tell({ kind: "census", id, filter });
-    const census = await within(systemClock, CENSUS_MS_MAX, reported);
-    this.#censuses.delete(id);
-    return census;
+    return (await this.#ask<"census">({ kind: "census", id: this.#questionCount++, filter }))?.census;
+  }
+
+  /** Returns the thread's recent clients once it has loaded the secret file, or undefined if it does not respond. */
+  async record(): Promise<ClientRecord | undefined> {
+    return (await this.#ask<"record">({ kind: "record", id: this.#questionCount++ }))?.record;
+  }
+
+  async #ask<Kind extends Reply["kind"]>(
+    order: Order & { readonly kind: Kind; readonly id: number },
+  ): Promise<Extract<Reply, { kind: Kind }> | undefined> {
+    const replied = new Promise<Reply>((resolve) => this.#questions.set(order.id, resolve));
+    this.tell(order);
+    const reply = await within(systemClock, CENSUS_MS_MAX, replied);
+    this.#questions.delete(order.id);
+    return reply as Extract<Reply, { kind: Kind }> | undefined;
   }
 
   /** Their calls end too. Otherwise a client that has gone elsewhere would still be granted the lock that it waited for. */

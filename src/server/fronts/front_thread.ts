@@ -21,6 +21,8 @@ import {
 import { FrontRelay, Mirror } from "../../transport/rpc/relay/mod.ts";
 import { namesUser, Security } from "../../transport/tls/mod.ts";
 import { connectionFilter } from "../clients/filter.ts";
+import type { ClientRecord } from "../clients/recent_clients.ts";
+import { watchSecretUse } from "../clients/secret_use.ts";
 import { consoleFiles } from "../console_page.ts";
 import type { Adoption, FrontSetup, Order, Report } from "./messages.ts";
 
@@ -36,6 +38,7 @@ const FIRST_REQUEST_MS = 100;
 interface Opened {
   readonly server: ClientServer;
   readonly security: Security | undefined;
+  readonly record: (() => Promise<ClientRecord>) | undefined;
 }
 
 const setup = workerData as FrontSetup;
@@ -90,10 +93,10 @@ async function open(): Promise<Opened> {
       report({ kind: "closed", remoteAddress });
     },
   });
-  return { server, security };
+  return { server, security, record: watchSecretUse(server, security) };
 }
 
-async function obey(order: Order, { server, security }: Opened): Promise<void> {
+async function obey(order: Order, { server, security, record }: Opened): Promise<void> {
   switch (order.kind) {
     case "adopt":
       return adopt(order);
@@ -103,6 +106,8 @@ async function obey(order: Order, { server, security }: Opened): Promise<void> {
         id: order.id,
         census: await server.connections.census(connectionFilter(order.filter), systemClock),
       });
+    case "record":
+      return report({ kind: "record", id: order.id, record: await record?.() });
     case "waiting":
       return server.reportWaiting(order.conditions, order.metrics);
     case "start":

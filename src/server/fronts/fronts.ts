@@ -14,6 +14,7 @@ import type { Budget } from "../../transport/admission/mod.ts";
 import type { Method } from "../../transport/rpc/call/mod.ts";
 import { CoreRelay, Mirror, mirrorMemory, type RelayedServices } from "../../transport/rpc/relay/mod.ts";
 import type { CertificateUse, RefusedHandshake, Security, TlsContents } from "../../transport/tls/mod.ts";
+import type { ClientRecord } from "../clients/recent_clients.ts";
 import { Front } from "./front.ts";
 import type { FrontUrls, Report, StateOrder } from "./messages.ts";
 import { frontMetrics } from "./metrics.ts";
@@ -87,6 +88,11 @@ export class Fronts {
   /** Lists the connections of each thread that has some. The item of one that does not respond is undefined. */
   censuses(filter: string): Promise<Census | undefined>[] {
     return [...this.#fronts].filter((front) => front.connectionCount > 0).map((front) => front.census(filter));
+  }
+
+  /** Returns the recent clients of each thread. The item of one that does not respond is undefined. */
+  records(): Promise<ClientRecord | undefined>[] {
+    return Array.from(this.#fronts, (front) => front.record());
   }
 
   /** Passes a connection, which the budget has counted, to a thread. Returns false if the core thread has to serve it. */

@@ -8,6 +8,7 @@ import type { Census, ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import type { DetachedConnection } from "../../io/net.ts";
 import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
+import type { ClientRecord } from "../clients/recent_clients.ts";
 import type { CertificateUse, RefusedHandshake, SecurityOptions, TlsContents } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 
@@ -49,6 +50,7 @@ export type Order =
   | StateOrder
   | Adoption
   | { readonly kind: "census"; readonly id: number; readonly filter: string }
+  | { readonly kind: "record"; readonly id: number }
   | FilesChange
   | { readonly kind: "stop"; readonly deadlineMs: number };
 
@@ -57,6 +59,7 @@ export type Report =
   | { readonly kind: "closed"; readonly remoteAddress: string }
   | { readonly kind: "stopped" }
   | { readonly kind: "census"; readonly id: number; readonly census: Census }
+  | { readonly kind: "record"; readonly id: number; readonly record: ClientRecord | undefined }
   | FilesChange
   | { readonly kind: "statistics"; readonly statistics: FrontMetrics }
   | {

@@ -61,7 +61,7 @@ export class DerivedCa {
       crypto.subtle.importKey("jwk", { ...jwk, d: d.toString("base64url") }, ALGORITHM, true, ["sign"]),
     ]);
     const fingerprint = createHash("sha256").update(point).digest("hex").slice(0, 12);
-    return new DerivedCa(`Keelson ${realm} CA ${fingerprint}`, { publicKey, privateKey });
+    return new DerivedCa(caNameOf(realm, fingerprint), { publicKey, privateKey });
   }
 
   /**
@@ -103,6 +103,10 @@ export class DerivedCa {
   #sign(fields: Omit<x509.CertificateFields, "issuer">): string {
     return x509.signCertificate({ ...fields, issuer: this.#issuer }, this.#privateKey, "sha256");
   }
+}
+
+export function caNameOf(realm: Realm, fingerprint: string): string {
+  return `Keelson ${realm} CA ${fingerprint}`;
 }
 
 /**

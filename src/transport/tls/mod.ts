@@ -12,7 +12,7 @@
  * Read: security; verification (name_constraints, host_names), which checks chains by Go's rules; certificate_policy;
  * certified_streams; pem_files, pem_reading, client_files, expiry, client_certificates, system_cas, cipher_suites. The
  * parsers are certificate, chain_certificate and revocation_list. For generated certificates: certificate_writer,
- * self_signed, secret, derived_ca, secret_credentials, public_certificate.
+ * self_signed, secret, derived_ca, held_cas, secret_credentials, public_certificate.
  *
  * Differences from etcd:
  * - A revoked certificate is refused with a TLS alert; etcd only closes the connection.
@@ -41,7 +41,16 @@ export { type CertificateUse, clientCertificateCondition } from "./client_certif
 export { bundleExpiry, byLastCa, type Expiry } from "./expiry.ts";
 export { type RefusedHandshake, Security, type SecurityOptions, type TlsContents } from "./security.ts";
 export { derivedBundle, DerivedCa, isDerivedCaName } from "./derived_ca.ts";
-export { exposureOf, newSecret, secretPathProblem, type Secrets, watchSecrets } from "./secret.ts";
+export { heldCasOf } from "./held_cas.ts";
+export {
+  exposureOf,
+  newSecret,
+  readSecrets,
+  secretPathProblem,
+  type Secrets,
+  secretText,
+  watchSecrets,
+} from "./secret.ts";
 export { SecretCredentials } from "./secret_credentials.ts";
 export { systemCas } from "./system_cas.ts";
 export { type CaBundle, commonNamesIn, PemError, watchCaBundle } from "./pem_files.ts";

@@ -24,7 +24,11 @@ const SECRETS_MAX = 8;
 export type Secrets = readonly Uint8Array[];
 
 export function newSecret(): string {
-  const digits = randomBytes(SECRET_SIZE).toString("hex");
+  return secretText(randomBytes(SECRET_SIZE));
+}
+
+export function secretText(secret: Uint8Array): string {
+  const digits = secret.toHex();
   return `${PREFIX}${digits}-${checksumOf(digits)}`;
 }
 

@@ -16,6 +16,7 @@ import { type Condition, conditionOf } from "../../base/conditions/condition.ts"
 import type { Logger } from "../../io/log.ts";
 import { normalAddress, readCertificate } from "./certificate.ts";
 import { CLOCK_SKEW_MS_MAX, derivedBundle, DerivedCa, type Realm } from "./derived_ca.ts";
+import { heldCaHost } from "./held_cas.ts";
 import { certificatesIn, commonNamesIn, type KeyPair } from "./pem_files.ts";
 import { type Secrets, watchSecrets } from "./secret.ts";
 
@@ -130,6 +131,12 @@ export class SecretCredentials {
     return this.#renewal ??= this.#renew(nowMs).finally(() => this.#renewal = undefined);
   }
 
+  /** Like `refresh`, but it does not share a renewal that may have read the file before this call. */
+  async reload(): Promise<void> {
+    await this.#renewal;
+    await this.refresh(Date.now());
+  }
+
   close(): void {
     clearInterval(this.#timer);
   }
@@ -170,13 +177,15 @@ export class SecretCredentials {
     const realm = role === "peer" ? "peer" : "client";
     const { commonName, hosts } = this.#identity;
     const ca = await DerivedCa.of(secrets[0], realm);
-    const request = { commonName, hosts: subjectNames(hosts), usages: USAGES[role], lifetimeMs: LIFETIME_MS };
-    const [made, bundle] = await Promise.all([ca.issue(request, nowMs), derivedBundle(secrets, realm)]);
+    const bundle = await derivedBundle(secrets, realm);
+    const caNames = commonNamesIn(bundle);
+    const names = role === "caller" ? caNames.map(heldCaHost) : subjectNames(hosts);
+    const made = await ca.issue({ commonName, hosts: names, usages: USAGES[role], lifetimeMs: LIFETIME_MS }, nowMs);
     lastUsed.set(this.#identity, secrets);
     this.#issued = {
       pair: { ...made, own: readCertificate(certificatesIn(made.certificate)[0]) },
       bundle,
-      caNames: commonNamesIn(bundle),
+      caNames,
       secrets,
       issuedMs: nowMs,
     };

@@ -96,6 +96,8 @@ export interface RefusedHandshake {
   /** The common name of the other side's certificate, or empty if it presented none. */
   readonly commonName: string;
   readonly certificate?: CertificateSummary;
+  /** Whether the other side has refused this side's certificate. */
+  readonly isDistrusted?: boolean;
   readonly error: string;
 }
 
@@ -279,6 +281,16 @@ export class Security {
   /** The CAs that are derived from the secrets, the signing one first; empty without a secret. */
   get derivedCaNames(): readonly string[] {
     return this.#derived?.current.caNames ?? [];
+  }
+
+  /** Whether the secret file is invalid, or has none of the secrets in use. */
+  get ignoresSecretFile(): boolean {
+    return this.#derived?.condition !== undefined;
+  }
+
+  /** Loads a changed secret file now, instead of at the next periodic check. */
+  async reloadSecret(): Promise<void> {
+    await this.#derived?.reload();
   }
 
   /** The reasons why the contents of the secret file or of the TLS files are not in use. */
@@ -481,10 +493,18 @@ export class Security {
       remoteAddress,
       commonName: shown?.commonName ?? "",
       certificate,
+      isDistrusted: DISTRUST_ALERTS.includes(reason.code),
       error,
     });
   }
 }
+
+/** The alerts with which TLS libraries refuse a certificate. */
+const DISTRUST_ALERTS: readonly string[] = [
+  "TLSV1_ALERT_UNKNOWN_CA",
+  "SSLV3_ALERT_BAD_CERTIFICATE",
+  "SSLV3_ALERT_CERTIFICATE_UNKNOWN",
+];
 
 const OTHER_SECRET = "the other side has a different secret, or a certificate that is not for this port";
 

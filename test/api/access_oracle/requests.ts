@@ -278,6 +278,7 @@ const SOURCES = [
   source(1, Inspect.method.clients, NOTHING),
   source(1, Inspect.method.lastRenewals, NOTHING),
   source(1, Inspect.method.largestKey, NOTHING),
+  source(1, Inspect.method.secretUse, NOTHING),
   source(1, Inspect.method.revisionAt, NOTHING),
   source(1, Inspect.method.listLeases, NOTHING),
   source(1, Inspect.method.listUsers, () => ({ role: "root" })),

@@ -321,6 +321,7 @@ rule(Inspect.method.top, monitor);
 rule(Inspect.method.largestKey, monitor);
 rule(Inspect.method.clients, monitor);
 rule(Inspect.method.lastRenewals, monitor);
+rule(Inspect.method.secretUse, monitor);
 // They leave out what the user may not read: see test/api/inspect.
 rule(Inspect.method.listFolder, user);
 rule(Inspect.method.listLeases, user);

@@ -73,7 +73,7 @@ const offlineDefragmentation: Event = {
     }),
 };
 
-/** The three steps of docs/tls.md. */
+/** The three changes that `keelson secret rotate` makes to the file. */
 const rotation: Event = {
   name: "secret rotation",
   isPossible: ({ features }) => features.has("secret"),
@@ -86,7 +86,7 @@ const rotation: Event = {
       // Clients may read a certificate and a key that do not belong together.
       life.site.errors.allow();
       life.application.abandon();
-      const steps = { "keelson secret new >> secret": old + next, "tac secret": next + old, "sed 2d secret": next };
+      const steps = { "add a secret": old + next, "sign with it": next + old, "remove the old secret": next };
       for (const [command, secrets] of Object.entries(steps)) {
         life.story.command("all", `${command}  # then the clients get new certificates`);
         writeFileSync(`${path}.new`, secrets, { mode: 0o600 });

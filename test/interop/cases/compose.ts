@@ -4,8 +4,7 @@ import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { fromConda, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
-import type { Case, Context } from "../context.ts";
-import { blocksOf } from "../helm/manual.ts";
+import type { Case } from "../context.ts";
 import { entryPoint, IMAGE_USER, makeVolume, placeFile, startNetwork } from "../helm/pods.ts";
 import { SLOW } from "../kubernetes/api_server.ts";
 
@@ -24,7 +23,6 @@ interface Container {
   readonly name: string;
   keelson(...args: string[]): Promise<CommandResult>;
   isHealthy(): Promise<boolean>;
-  log(): string;
 }
 
 export const compose: Case = {
@@ -67,7 +65,6 @@ export const compose: Case = {
       members.push({
         name,
         keelson,
-        log: () => pod.log(),
         isHealthy: async () => (await keelson(...healthcheck.test.slice(2))).code === 0,
       });
     }
@@ -87,7 +84,15 @@ export const compose: Case = {
       return (await client.exec([program, ...words, "put", "a", "b", "--insecure-skip-tls-verify", ...flags])).code;
     };
     strictEqual(await putWith("leaked", members[0].name), 0);
-    await rotateSecret(context, members);
+    const target = [
+      `--secret-file=${join(context.directory, "secret")}`,
+      `--endpoints=https://${members[0].name}:2379`,
+    ];
+    // Each step is refused until all members have loaded the one before.
+    for (const flag of ["--start", "--recent=0", "--recent=0", "--dry-run"]) {
+      const rotate = () => client.exec([program, ...words, "secret", "rotate", flag, ...target]);
+      await until(async () => (await rotate()).code === 0, `secret rotate ${flag} succeeds`, SLOW);
+    }
     for (const { name, isHealthy } of members) {
       await until(isHealthy, `${name} is healthy after the rotation`, SLOW);
       strictEqual(await putWith("secret", name), 0);
@@ -95,17 +100,3 @@ export const compose: Case = {
     }
   },
 };
-
-/** Runs the manual's steps on the host's file. The first command of each step is the one that changes the file. */
-async function rotateSecret({ directory, settings }: Context, members: readonly Container[]): Promise<void> {
-  for (const step of blocksOf("Rotate the secret", "sh")[0].split("\n\n")) {
-    const [command] = step.split("\n");
-    const offsets = members.map(({ log }) => log().length);
-    await executeOrThrow("bash", ["-ec", `keelson() { ${settings.subject} "$@"; }; cd ${directory}; ${command}`]);
-    await until(
-      () => members.every(({ log }, index) => log().includes("loaded the changed secret file", offsets[index])),
-      `all members load the file after: ${command}`,
-      SLOW,
-    );
-  }
-}

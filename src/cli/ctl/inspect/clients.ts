@@ -1,14 +1,11 @@
 /** Implements the `clients` command. */
 
 import { remoteHost } from "../../../base/addresses.ts";
-import { PEER_CLIENTS_MS_MAX } from "../../../base/limits.ts";
 import { timeText } from "../../../base/text/time_text.ts";
 import { type ClientCertificate, type ClientsResponse, Inspect } from "../../../client/messages/mod.ts";
-import type { Session } from "../../../connection/mod.ts";
-import { timeoutSignal } from "../../../io/system/clock/mod.ts";
-import { badArguments, type Console, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { askAllMembers, type Session } from "../../../connection/mod.ts";
+import { badArguments, type Console, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { harmlessJson } from "../../../terminal/output/mod.ts";
-import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 import { cellText, openListing, showTitled, tellUnheard } from "./listing.ts";
 
 const CERTIFICATE_TITLES = ["certificate", "serial", "ca", "expires"];
@@ -27,13 +24,8 @@ export async function clients(invocation: Invocation): Promise<void> {
   if (args.length > 1) throw badArguments("clients takes one user or address");
   if (args[0] === "") throw badArguments("the user or address is empty");
   const session = await openListing(invocation);
-  const keelson = new KeelsonEndpoints(session, "`ss -tn` on each member's machine lists the addresses");
-  const ask = ({ caller, settings }: Session): Promise<ClientsResponse> => {
-    // The member may first have to give up on a peer that does not respond.
-    const signal = timeoutSignal(PEER_CLIENTS_MS_MAX + settings.commandTimeoutMs);
-    return caller.call(Inspect.clients, { filter: filterOf(args[0]) }, { signal });
-  };
-  const listing = listingOf(await session.checked(keelson.call(ask), ExitCode.ERROR, undefined, "monitor"));
+  const instead = "`ss -tn` on each member's machine lists the addresses";
+  const listing = listingOf(await askAllMembers(session, Inspect.clients, { filter: filterOf(args[0]) }, instead));
   if (session.display.format === "json") console.out(`${harmlessJson(listing)}\n`);
   else showTables(session, console, listing);
   tellUnheard(console, listing.unheardMembers, "clients");

@@ -7,10 +7,9 @@ import { timeoutSignal } from "../../../io/system/clock/mod.ts";
 import type { Reader } from "../../../client/inspect/mod.ts";
 import { Inspect, KV } from "../../../client/messages/mod.ts";
 import { EtcdError } from "../../../client/mod.ts";
-import { openSession, type Session } from "../../../connection/mod.ts";
+import { KeelsonEndpoints, openSession, type Session } from "../../../connection/mod.ts";
 import { badFeature, type Console, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { alignLeft, alignRight, columnWidth, harmlessJson, tableText } from "../../../terminal/output/mod.ts";
-import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 
 /** The largest page that a member returns. */
 export const PAGE_MAX = BigInt(INSPECT_PAGE_MAX);

@@ -4,7 +4,7 @@ import { keyText } from "../../../base/text/key_text.ts";
 import { LOAD_KINDS, LOAD_TITLES, loadCells, loadName, loadScope } from "../../../client/inspect/mod.ts";
 import { Inspect, type Load, type TopRequest, type TopResponse } from "../../../client/messages/mod.ts";
 import { EtcdError } from "../../../client/mod.ts";
-import { explain, type Session } from "../../../connection/mod.ts";
+import { explain, KeelsonEndpoints, type Session } from "../../../connection/mod.ts";
 import { pause, timeoutSignal } from "../../../io/system/clock/mod.ts";
 import {
   badArguments,
@@ -18,7 +18,6 @@ import {
 } from "../../../terminal/command_line/mod.ts";
 import { alignRight, columnWidth, harmlessJson } from "../../../terminal/output/mod.ts";
 import { ENTER_SCREEN, inPlace, LEAVE_SCREEN } from "../../overview/mod.ts";
-import { KeelsonEndpoints } from "./keelson_endpoints.ts";
 import { openListing } from "./listing.ts";
 
 const ROWS_MAX = 100n;

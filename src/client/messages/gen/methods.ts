@@ -85,6 +85,7 @@ export const Inspect = /* @__PURE__ */ removable(() => ({
   slowCalls: repeatable("/keelson.v1.Inspect/SlowCalls", tables.SlowCallsRequest, tables.SlowCall),
   top: repeatable("/keelson.v1.Inspect/Top", tables.TopRequest, tables.TopResponse),
   clients: repeatable("/keelson.v1.Inspect/Clients", tables.ClientsRequest, tables.ClientsResponse),
+  secretUse: repeatable("/keelson.v1.Inspect/SecretUse", tables.SecretUseRequest, tables.SecretUseResponse),
   lastRenewals: repeatable("/keelson.v1.Inspect/LastRenewals", tables.LastRenewalsRequest, tables.LastRenewalsResponse),
   series: repeatable("/keelson.v1.Inspect/Series", tables.SeriesRequest, tables.SeriesResponse),
 } as const));

@@ -971,6 +971,38 @@ export const RefusedConnections = /* @__PURE__ */ schema("RefusedConnections", (
 }));
 export type RefusedConnections = Of<typeof RefusedConnections>;
 
+export const SecretUseRequest = /* @__PURE__ */ schema("SecretUseRequest", () => ({
+  ca: string(1),
+}));
+export type SecretUseRequest = Of<typeof SecretUseRequest>;
+
+export const SecretUseResponse = /* @__PURE__ */ schema("SecretUseResponse", () => ({
+  members: repeated(message(1, () => MemberSecretUse)),
+  unheard_members: repeated(string(2)),
+}));
+export type SecretUseResponse = Of<typeof SecretUseResponse>;
+
+export const MemberSecretUse = /* @__PURE__ */ schema("MemberSecretUse", () => ({
+  member: string(1),
+  cas: repeated(string(2)),
+  is_file_ignored: bool(3),
+  clients: repeated(message(4, () => RecentClient)),
+  recorded_ms: int64(5),
+  is_partial: bool(6),
+}));
+export type MemberSecretUse = Of<typeof MemberSecretUse>;
+
+export const RecentClient = /* @__PURE__ */ schema("RecentClient", () => ({
+  name: string(1),
+  address: string(2),
+  ca: string(3),
+  held_cas: repeated(string(4)),
+  open_count: uint32(5),
+  opened_age_ms: int64(6),
+  idle_ms: int64(7),
+}));
+export type RecentClient = Of<typeof RecentClient>;
+
 export const LastRenewalsRequest = /* @__PURE__ */ schema("LastRenewalsRequest", () => ({
   ids: repeated(int64(1)),
 }));

@@ -138,6 +138,7 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     top: NOT_SERVED,
     clients: NOT_SERVED,
     lastRenewals: NOT_SERVED,
+    secretUse: NOT_SERVED,
     series: NOT_SERVED,
   }),
   ...rows(Namespaces, {

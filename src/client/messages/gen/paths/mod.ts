@@ -63,6 +63,7 @@ export const KEELSON_V1_INSPECT_LARGEST_KEY = "/keelson.v1.Inspect/LargestKey";
 export const KEELSON_V1_INSPECT_SLOW_CALLS = "/keelson.v1.Inspect/SlowCalls";
 export const KEELSON_V1_INSPECT_TOP = "/keelson.v1.Inspect/Top";
 export const KEELSON_V1_INSPECT_CLIENTS = "/keelson.v1.Inspect/Clients";
+export const KEELSON_V1_INSPECT_SECRET_USE = "/keelson.v1.Inspect/SecretUse";
 export const KEELSON_V1_INSPECT_LAST_RENEWALS = "/keelson.v1.Inspect/LastRenewals";
 export const KEELSON_V1_INSPECT_SERIES = "/keelson.v1.Inspect/Series";
 export const KEELSON_V1_LEASE_KEEP_ALIVE = "/keelson.v1.Lease/KeepAlive";

@@ -1,8 +1,11 @@
 /** Finds an endpoint that serves a method of Keelson. During a migration from etcd, only some do. */
 
-import { EtcdError } from "../../../client/mod.ts";
-import type { Session } from "../../../connection/mod.ts";
-import { badFeature } from "../../../terminal/command_line/mod.ts";
+import { PEER_CLIENTS_MS_MAX } from "../base/limits.ts";
+import type { Init, Method } from "../client/messages/mod.ts";
+import { EtcdError } from "../client/mod.ts";
+import type { Session } from "./session.ts";
+import { timeoutSignal } from "../io/system/clock/mod.ts";
+import { badFeature, ExitCode } from "../terminal/command_line/mod.ts";
 
 export class KeelsonEndpoints {
   readonly #all: Session;
@@ -43,6 +46,19 @@ export class KeelsonEndpoints {
     this.#current = session;
     return response;
   }
+}
+
+/** Calls a method for monitors, for which one member asks all others. `instead` says what works with etcd. */
+export function askAllMembers<Request, Response>(
+  session: Session,
+  method: Method<Request, Response>,
+  request: Init<Request>,
+  instead: string,
+): Promise<Response> {
+  // The member may first have to give up on a peer that does not respond.
+  const ask = ({ caller, settings }: Session): Promise<Response> =>
+    caller.call(method, request, { signal: timeoutSignal(PEER_CLIENTS_MS_MAX + settings.commandTimeoutMs) });
+  return session.checked(new KeelsonEndpoints(session, instead).call(ask), ExitCode.ERROR, undefined, "monitor");
 }
 
 function hasStatus(error: unknown, ...statuses: EtcdError["status"][]): boolean {
