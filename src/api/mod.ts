@@ -14,7 +14,8 @@
  *
  * Read: services/cluster, as an example; declaration, implementation, implement (request, surplus_fields, response,
  * pending_response, message_streams), service, host, errors, frequent_heartbeats, renewed_tokens, foreign_watchers,
- * api_metrics, audited_keys; writes/, services/, inspect/, idempotency; catalog, interceptors/, assemble.
+ * api_metrics, audited_keys; writes/, services/, inspect/, idempotency, revocation; catalog, interceptors/,
+ * assemble.
  */
 export { ApiMetrics } from "./api_metrics.ts";
 export { services, withBuiltOnServices } from "./assemble.ts";

@@ -1,6 +1,6 @@
 /** Reads the TLS settings of the client port and of the peer port from the flags. */
 
-import { openSslCiphers, type SecurityOptions } from "../transport/tls/mod.ts";
+import { openSslCiphers, type SecurityOptions, type UserField } from "../transport/tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 import { publicNames } from "./secret_settings.ts";
 
@@ -39,7 +39,8 @@ export function readPortSecurity(settings: Settings, port: "client" | "peer", ho
   }
   return {
     ...file !== "" && { secret: identity },
-    ...port === "client" && { publicNames: publicNames(settings) },
+    ...port === "client" &&
+      { publicNames: publicNames(settings), userField: settings.string("auth-cert-username") as UserField },
     certificateFile: settings.string(`${prefix}cert-file`),
     keyFile: settings.string(`${prefix}key-file`),
     clientCertificateFile: settings.string(`${prefix}client-cert-file`),

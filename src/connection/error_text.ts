@@ -15,8 +15,10 @@ import type { ClientSettings } from "./settings.ts";
 export async function errorText(error: EtcdError, settings: ClientSettings, privilege?: Privilege): Promise<string> {
   if (privilege !== undefined && error.reason === "PERMISSION_DENIED") {
     const role = PRIVILEGE_ROLES[privilege];
-    const remedy = `This needs the role ${role}, or root: root creates it with \`role add ${role}\`,\n` +
-      `and grants it with \`user grant-role NAME ${role}\`.`;
+    const remedy = privilege === "admin"
+      ? "This needs the role root, or the cluster secret in --secret-file."
+      : `This needs the role ${role}, or root: root creates it with \`role add ${role}\`,\n` +
+        `and grants it with \`user grant-role NAME ${role}\`.`;
     return adviceText([{ text: firstLine(error), remedy }]);
   }
   return adviceText(await problemsOf(error, settings));

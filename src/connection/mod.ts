@@ -34,5 +34,13 @@ export { type Page, readMetric, readPage } from "./member_page.ts";
 export { type PeerView, peerViewOf } from "./peer_metrics.ts";
 export { secretTls, tlsOf } from "./tls_settings.ts";
 export { openSession, Session } from "./session.ts";
-export { type ClientSettings, clusterName, readLogin, readSecretFile, readSettings, warningsOf } from "./settings.ts";
+export {
+  type ClientSettings,
+  clusterName,
+  type HeldSecret,
+  readLogin,
+  readSecretFile,
+  readSettings,
+  warningsOf,
+} from "./settings.ts";
 export { CLIENT_FLAGS, WRITE_OUT } from "./client_flags.ts";

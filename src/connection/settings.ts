@@ -8,6 +8,7 @@ import {
   type FlagValues,
   readList,
 } from "../terminal/command_line/mod.ts";
+import type { Secrets } from "../transport/tls/mod.ts";
 import { misspelledSecretVariables, readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
 import { chosenContext, environmentBeside, settingOf } from "./context.ts";
@@ -52,21 +53,28 @@ export type Login =
 /** The minimum interval of keepalive pings, as in grpc-go. Servers treat more frequent pings as a flood. */
 const KEEPALIVE_MS_MIN = 10_000;
 
+/** A secret file that has been read. It may be a pipe, which cannot be read again. */
+export interface HeldSecret {
+  readonly file: string;
+  readonly secrets: Secrets;
+}
+
 /**
  * Reads the connection settings from the flags, and then from the context or the environment. See `chosenContext` for
- * `isLocal`. Throws a CommandError with etcdctl's exit code.
+ * `isLocal`. With `held`, the client is root by that secret, whatever other credentials there are. Throws a
+ * CommandError with etcdctl's exit code.
  */
 export async function readSettings(
   flags: FlagValues,
   console: Console,
-  { isLocal = false } = {},
+  { isLocal = false, held }: { isLocal?: boolean; held?: HeldSecret } = {},
 ): Promise<ClientSettings> {
   const context = chosenContext(flags, console, { isLocal });
   // Commands that are suggested with these flags then name the context, and stay right when another becomes current.
   if (context !== undefined) flags.set(flags.find("context")!, context.name);
   const environment = environmentBeside(context, flags, console);
-  const secretFile = await readSecretFile(flags, environment, console, context);
-  const isRoot = flags.isSet("secret-file");
+  const secretFile = held?.file ?? await readSecretFile(flags, environment, console, context);
+  const isRoot = held !== undefined || flags.isSet("secret-file");
   if (isRoot && flags.isSet("cert")) {
     throw badArguments("--secret-file and --cert cannot be used together: each says who the client is");
   }
@@ -83,7 +91,7 @@ export async function readSettings(
     endpoints,
     console,
   );
-  const tls = secretFile === "" ? given : await secretTls(secretFile, given, warningsOf(console));
+  const tls = secretFile === "" ? given : await secretTls(secretFile, given, warningsOf(console), held?.secrets);
   const hasTls = tls !== undefined || endpoints.some((endpoint) => speaksTls(endpoint));
   if (hasTls && tls?.ca === undefined && !flags.boolean("insecure-skip-tls-verify")) await trustThisMachine();
   const user = settingOf(flags, context, "user");
@@ -99,7 +107,7 @@ export async function readSettings(
     responseSizeMax: Number(flags.integer("max-recv-bytes")),
     tls,
     skipsVerification: flags.boolean("insecure-skip-tls-verify"),
-    login: await readLogin(user, flags.string("password"), flags.string("auth-jwt-token"), () => {
+    login: held ? undefined : await readLogin(user, flags.string("password"), flags.string("auth-jwt-token"), () => {
       return console.askSecret("Password: ");
     }),
   };

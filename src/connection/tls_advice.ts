@@ -10,6 +10,10 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/PEM routines|BAD_DECRYPT/, "--cert must hold a certificate, and --key its unencrypted private key, both in PEM"],
   [/CERTIFICATE_REQUIRED/, "the server requires a client certificate (mTLS): pass --cert and --key"],
   [
+    /CERTIFICATE_REVOKED/,
+    "the certificate in --cert is revoked: ask for a new one, which `keelson cert issue` writes",
+  ],
+  [
     REJECTED,
     "the server rejected the certificate in --cert; its log says why",
   ],

@@ -2,7 +2,7 @@
 
 import type { Logger } from "../io/log.ts";
 import { badArguments } from "../terminal/command_line/mod.ts";
-import type { ClientPaths } from "../transport/tls/mod.ts";
+import type { ClientPaths, Secrets } from "../transport/tls/mod.ts";
 import { speaksTls } from "./endpoint.ts";
 
 export interface TlsSettings {
@@ -45,16 +45,17 @@ export async function tlsOf(
  * certificate.
  *
  * `ca`, `cert` and `key` of the result follow certificate renewals and changes of the file, so read them for each
- * connection. The CAs of `given` are trusted as well, and its certificate replaces root's. Throws a CommandError if the
- * file cannot be used.
+ * connection. The CAs of `given` are trusted as well, and its certificate replaces root's. `inUse` are the secrets, if the
+ * file has been read already. Throws a CommandError if the file cannot be used.
  */
 export async function secretTls(
   file: string,
   given?: TlsSettings,
   log: Pick<Logger, "warn"> = { warn() {} },
+  inUse?: Secrets,
 ): Promise<TlsSettings> {
   const { SecretCredentials, verifyServer } = await import("../transport/tls/mod.ts");
-  const identity = { file, commonName: "root", hosts: [] };
+  const identity = { file, commonName: "root", hosts: [], inUse };
   const quiet: Pick<Logger, "info" | "warn"> = { info() {}, warn: (text, fields) => log.warn(text, fields) };
   const credentials = await SecretCredentials.open(identity, "caller", quiet).catch((error: Error) => {
     throw badArguments(error.message);

@@ -306,6 +306,16 @@ export {
   LogoutRequestSchema,
   type LogoutResponse,
   LogoutResponseSchema,
+  type RevokeCertificatesRequest,
+  RevokeCertificatesRequestSchema,
+  type RevokeCertificatesResponse,
+  RevokeCertificatesResponseSchema,
+  type Revocation,
+  RevocationSchema,
+  type CertificateGenerationRequest,
+  CertificateGenerationRequestSchema,
+  type CertificateGenerationResponse,
+  CertificateGenerationResponseSchema,
   Auth as KeelsonAuth,
 } from "./keelson/v1/auth_pb.ts";
 export {

@@ -1285,7 +1285,7 @@ message WatchResponse {
   repeated mvccpb.Event events = 11;
 }
 `,
-  "keelson/v1/auth.proto": `// Ending a login, which etcd's API cannot do.
+  "keelson/v1/auth.proto": `// Ending a login or a certificate, which etcd's API cannot do.
 syntax = "proto3";
 
 package keelson.v1;
@@ -1305,6 +1305,19 @@ service Auth {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
+  // Revokes one client certificate, or all that a user has been issued so far. Members refuse them from then on, and
+  // close their connections within seconds. It needs the root role.
+  //
+  // It fails with FAILED_PRECONDITION, and changes nothing, while a member runs etcd or a release without this method.
+  rpc RevokeCertificates(RevokeCertificatesRequest) returns (RevokeCertificatesResponse) {
+    option (keelson.options.v1.client) = {repeatable: false};
+    option (keelson.options.v1.gateway) = {};
+  }
+  // Returns the generation that a new certificate of a user needs. The read is linearizable, and needs the root role.
+  rpc CertificateGeneration(CertificateGenerationRequest) returns (CertificateGenerationResponse) {
+    option (keelson.options.v1.client) = {repeatable: true};
+    option (keelson.options.v1.gateway) = {};
+  }
 }
 
 // The token is in the metadata, as for every call.
@@ -1313,6 +1326,43 @@ message LogoutRequest {}
 // The token has ended.
 message LogoutResponse {
   etcdserverpb.ResponseHeader header = 1;
+}
+
+// Exactly one of \`serial\` and \`user\` is set.
+message RevokeCertificatesRequest {
+  // The serial number of one certificate, in hexadecimal. It is refused whichever CA has issued it.
+  string serial = 1;
+  // The user whose generation is raised, above its present one and those of its connected certificates.
+  string user = 2;
+  // With \`user\`, the lowest generation to raise it to. At most 1,000,000.
+  uint32 generation = 3;
+}
+
+message RevokeCertificatesResponse {
+  etcdserverpb.ResponseHeader header = 1;
+  Revocation revocation = 2;
+  // The names of the members that have not confirmed it. Each enforces it once it has caught up.
+  repeated string unconfirmed_members = 3;
+}
+
+// Either the certificate with \`serial\` is revoked, or those of \`user\` whose generation is below \`generation\`.
+message Revocation {
+  // In hexadecimal, as in ClientCertificate.
+  string serial = 1;
+  string user = 2;
+  // A certificate has its generation in the generationQualifier of its subject. None means 0.
+  uint32 generation = 3;
+}
+
+message CertificateGenerationRequest {
+  // The user, who need not exist.
+  string user = 1;
+}
+
+message CertificateGenerationResponse {
+  etcdserverpb.ResponseHeader header = 1;
+  // 0 if the user's certificates were never revoked.
+  uint32 generation = 2;
 }
 `,
   "keelson/v1/idempotency.proto": `// Recognizing a write that a browser has resent through another gRPC proxy.
@@ -1352,6 +1402,7 @@ syntax = "proto3";
 package keelson.v1;
 
 import "keelson/options/v1/options.proto";
+import "keelson/v1/auth.proto";
 import "mvccpb/kv.proto";
 
 // Browses keys and reports the cluster's health. The web console is built on this service.
@@ -2051,6 +2102,8 @@ message ClientsResponse {
   repeated MemberClients members = 1;
   // The names of the other members, which are down, or run etcd or a release without this method.
   repeated string unheard_members = 2;
+  // The revocations that the responding member knows. With a filter, only that of this user.
+  repeated Revocation revocations = 3;
 }
 
 // The clients of one member.
@@ -2103,6 +2156,8 @@ message ClientCertificate {
   // The common name of the CA that issued it.
   string ca = 3;
   int64 expiry_ms = 4;
+  // See Revocation. It is 0 for the holder of the cluster secret, to whom no generation applies.
+  uint32 generation = 5;
 }
 
 message SecretUseRequest {

@@ -24,6 +24,7 @@ import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
 import { assembleLeadership, type LeadershipSubsystem } from "./leadership/mod.ts";
 import { DiskHealth, Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { conditionsOf } from "./conditions.ts";
+import { RevokedCertificates } from "./provisioning/mod.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { AttributePublication, type Bootstrapped } from "./startup/mod.ts";
 import { LoadMeter, MemberMetrics } from "./stats/mod.ts";
@@ -50,6 +51,7 @@ export interface Subsystems {
   readonly publication: AttributePublication;
   readonly tokens: SimpleTokens;
   readonly serving: FacadeSubsystem;
+  readonly revokedCertificates: RevokedCertificates;
   readonly metrics: MemberMetrics;
   readonly load: LoadMeter;
   readonly clients: (filter: string) => Promise<MemberClients>;
@@ -214,7 +216,8 @@ export function assemble(
   });
   const { facade, appliedOperations } = serving;
 
-  const conditions = () => conditionsOf({ common, database, space, integrity, serving, disk });
+  const revokedCertificates = new RevokedCertificates({ keyspace, facade });
+  const conditions = () => conditionsOf({ common, database, space, integrity, serving, revokedCertificates, disk });
   const load: LoadMeter = new LoadMeter(options.clock);
   const clients = async (filter: string): Promise<MemberClients> =>
     create(MemberClientsSchema, await options.clients?.(filter));
@@ -307,6 +310,7 @@ export function assemble(
   }
 
   return {
+    revokedCertificates,
     bootstrapped,
     common,
     database,

@@ -4,12 +4,14 @@ import { type Condition, condition, conditionOf, find, TOLERATED } from "../base
 import { REVISION_MAX } from "../base/limits.ts";
 import { formatSize } from "../base/text/size.ts";
 import { QUOTA_WARNING_RATIO } from "../base/thresholds.ts";
-import { idText } from "../cluster/membership/mod.ts";
+import { NO_REVOCATIONS } from "../base/tls/revocations.ts";
+import { idText, nameOf } from "../cluster/membership/mod.ts";
 import type { Common } from "./common/mod.ts";
 import type { DatabaseSubsystem } from "./database/mod.ts";
 import { type FacadeSubsystem, guestConditions } from "./facade/mod.ts";
 import type { IntegritySubsystem } from "./integrity/mod.ts";
 import type { DiskHealth } from "./loop/mod.ts";
+import type { RevokedCertificates } from "./provisioning/mod.ts";
 import { capacityConditions, Level, type SpaceSubsystem } from "./space/mod.ts";
 
 /** A member warns if more committed entries than this wait to be applied. */
@@ -22,6 +24,7 @@ export interface ConditionSources {
   readonly space: SpaceSubsystem;
   readonly integrity: IntegritySubsystem;
   readonly serving: FacadeSubsystem;
+  readonly revokedCertificates: RevokedCertificates;
   readonly disk: DiskHealth;
 }
 
@@ -34,6 +37,7 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
   const isCurrent = !impairments.has("STARTING");
   const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX)
     .map(({ prefix, size }) => `${prefix === "" ? "keys without a slash" : prefix} (${formatSize(size)})`);
+  const ignoring = sources.revokedCertificates.current === NO_REVOCATIONS ? [] : membersIgnoringRevocations(common);
   const detailed = [
     raft.leader === 0n && conditionOf("NO_LEADER"),
     ...serving.facade.alarms.map(({ memberId, name }) =>
@@ -45,6 +49,7 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
     ...capacityConditions(space.capacity.view),
     space.capacity.backlog.awaitsRewrite && conditionOf("REWRITE_AWAITED"),
     ...serving.facade.compactionDenials.conditions,
+    ignoring.length > 0 && condition("REVOCATIONS_UNENFORCED", { members: ignoring }),
     store.revision >= REVISION_MAX && conditionOf("REVISIONS_EXHAUSTED"),
     // A lack of disk space has its own conditions, with better advice.
     database.checkpointer.isFailing && space.capacity.view.disk === Level.OK && conditionOf("CHECKPOINT_FAILING"),
@@ -63,4 +68,9 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
   ].filter((one) => one !== false);
   // Every impairment is a condition, since other processes derive its effects from this list.
   return [...detailed, ...[...impairments.codes].flatMap((code) => find(detailed, code) ? [] : conditionOf(code))];
+}
+
+/** Returns the names of the peers that ran etcd, or a release that accepts revoked certificates, when last connected. */
+export function membersIgnoringRevocations({ membership, options: { transport } }: Common): string[] {
+  return membership.list().filter(({ id }) => transport?.enforcesRevocations(id) === false).map(nameOf).sort();
 }

@@ -17,7 +17,7 @@ import {
 import type { Keyspace } from "../state/keyspace/mod.ts";
 import type { ClusterMember, Membership } from "../cluster/membership/mod.ts";
 import { assemble, type Foundation, type Subsystems } from "./assemble.ts";
-import { conditionsOf } from "./conditions.ts";
+import { conditionsOf, membersIgnoringRevocations } from "./conditions.ts";
 import { bootstrap } from "./startup/mod.ts";
 import { defragment, type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
 import {
@@ -34,6 +34,7 @@ import {
 } from "./common/mod.ts";
 import type { Leadership, TransferSettle } from "./leadership/mod.ts";
 import { Lifecycle } from "./lifecycle.ts";
+import type { RevokedCertificates } from "./provisioning/mod.ts";
 import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { LOAD_WINDOW_MS, type LoadMeter, raftDetails } from "./stats/mod.ts";
 import { TokenTable } from "./tokens/mod.ts";
@@ -69,6 +70,7 @@ export class Member implements MemberDatabase {
   readonly space: SpaceMonitor;
   /** The cluster version, and downgrades. */
   readonly versions: Versions;
+  readonly revokedCertificates: RevokedCertificates;
   readonly #parts: Subsystems;
   readonly #lifecycle: Lifecycle;
 
@@ -88,6 +90,7 @@ export class Member implements MemberDatabase {
     this.impairments = parts.common.impairments;
     this.space = parts.space.monitor;
     this.versions = parts.cluster.versions;
+    this.revokedCertificates = parts.revokedCertificates;
     this.#parts = parts;
     this.#lifecycle = new Lifecycle(parts, this);
   }
@@ -203,6 +206,11 @@ export class Member implements MemberDatabase {
 
   get conditions(): Condition[] {
     return conditionsOf(this.#parts);
+  }
+
+  /** The names of the peers that accept revoked certificates. */
+  get membersIgnoringRevocations(): string[] {
+    return membersIgnoringRevocations(this.#parts.common);
   }
 
   /** Why this member stays in quarantine until an operator acts, and what to do; undefined if it does not. */

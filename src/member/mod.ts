@@ -87,6 +87,7 @@ export { Member } from "./member.ts";
 export {
   byId,
   type ChangeAudit,
+  ChangeError,
   type Copy,
   COPY_PATH,
   type CopyStore,
@@ -102,6 +103,7 @@ export {
   Provisioner,
   type ProvisioningReport,
   type Review,
+  REVOCATIONS_ROLE,
   type Standing,
   USERS_RECORD_ROLE,
 } from "./provisioning/mod.ts";

@@ -11,9 +11,9 @@ import {
   brokenFileConditions,
   bundleExpiry,
   byLastCa,
-  type Certificate,
   type Expiry,
   readCertificate,
+  userIn,
   WatchedFiles,
 } from "../transport/tls/mod.ts";
 import { type JwtKeys, JwtTokens, readKeys, SIGN_METHODS } from "../transport/tokens/mod.ts";
@@ -118,17 +118,7 @@ function certificateUser(field: Config["authCertUsername"]): (certificate: Uint8
   return (certificate) => {
     const name = known.get(certificate);
     if (name !== undefined) return name;
-    if (!known.has(certificate)) known.set(certificate, nameIn(readCertificate(certificate), field));
+    if (!known.has(certificate)) known.set(certificate, userIn(readCertificate(certificate), field));
     return known.get(certificate);
   };
-}
-
-/** Returns the user name in a certificate. Several URIs or DNS names are ambiguous, and so name no user. */
-function nameIn(
-  { commonName, uris, dnsNames }: Certificate,
-  field: Config["authCertUsername"],
-): string | undefined {
-  if (field === "cn") return commonName;
-  const names = field === "uri" ? uris : dnsNames;
-  return names.length === 1 ? names[0] : undefined;
 }

@@ -122,6 +122,7 @@ export class ClientPort {
   start(options: ClientServerOptions): void {
     const { descriptors, log, clock } = options;
     const { plan, methods } = divide(options);
+    this.#security?.closeRevoked();
     this.#server.start(assemble(plan, methods, { descriptors, log, clock, files: consoleFiles }));
     this.fronts.start(plan, methods);
   }

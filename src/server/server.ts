@@ -242,6 +242,7 @@ export async function startServer(
       onFatal: onFailure,
       checkFounding: () => authentication.checkFounding(),
     });
+    if (security.client !== undefined) security.client.revocations = () => member!.revokedCertificates.current;
     fronts.supervisor.onCheck = (is) => member!.impairments.set("FRONT_THREAD_STALLED", is);
     await pilot?.steer(member, onFailure);
     const joined = config.join && await startClusterCheck(config.join, { tasks, log, member, onFailure });

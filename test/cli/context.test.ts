@@ -119,7 +119,7 @@ test("a context gets no credential from a variable, except its own user's passwo
 
 test("cert issue uses the context's secret in spite of the variable, and names the context", async () => {
   const environment = { KEELSON_SECRET_FILE: join(home, "missing") };
-  expect(await run(`cert issue root --context safe --out ${home}`, { environment })).toMatchObject({
+  expect(await run(`cert issue root --context safe --generation 0 --out ${home}`, { environment })).toMatchObject({
     code: 0,
     out: expect.stringContaining('"root" of the context safe'),
     error: "Warning: KEELSON_SECRET_FILE is ignored with the context safe.\n",

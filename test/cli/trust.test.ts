@@ -12,7 +12,8 @@ const path = (...names: string[]) => join(directory, ...names);
 for (const name of ["secret", "other"]) writeFileSync(path(name), newSecret(), { mode: 0o600 });
 
 function keelson(...args: string[]) {
-  return runTool(args, { program: "keelson", environment: { KEELSON_SECRET_FILE: path("secret") } });
+  const endpoints = args[0] === "cert" ? [`--endpoints=unixs://${path("no-member")}`] : [];
+  return runTool([...args, ...endpoints], { program: "keelson", environment: { KEELSON_SECRET_FILE: path("secret") } });
 }
 
 function certificateAt(...names: string[]) {
@@ -35,6 +36,15 @@ test("cert issue writes a private key for its owner only, and replaces nothing w
   expect(readdirSync(path("a", "b")).sort()).toEqual(["billing.crt", "billing.key", "ca.crt", "shop.crt", "shop.key"]);
 });
 
+test("cert issue without a cluster says that it could not ask, unless it is given the generation", async () => {
+  const issue = (...args: string[]) => keelson("cert", "issue", "ann", "--force", "--out", path("offline"), ...args);
+  expect(await issue()).toMatchObject({ code: 0, error: expect.stringContaining("Warning: could not ask") });
+  expect(certificateAt("offline", "ann.crt").generation).toBe(0);
+  expect(await issue("--generation=3")).toMatchObject({ code: 0, error: "" });
+  expect(certificateAt("offline", "ann.crt")).toMatchObject({ commonName: "ann", generation: 3 });
+  expect((await keelson("cert", "revoke", "--file", path("offline", "ca.crt"))).error).toContain("a CA's certificate");
+});
+
 test.each([
   ["../up", "_._up"],
   ["ca", "ca-user"],
@@ -49,6 +59,17 @@ test.each([
 test.each([
   [["cert", "issue", "x".repeat(65)], "1 to 64 characters"],
   [["cert", "issue", "a", "--lifetime=0s"], "at least 1s"],
+  [["cert", "issue", "a", "--generation=-1"], "between 0 and 1000000"],
+  [["cert", "revoke"], "exactly one of"],
+  [["cert", "revoke", "a", "b"], "exactly one of"],
+  [["cert", "revoke", "a", "--serial=1f"], "exactly one of"],
+  [["cert", "revoke", ""], "the user is empty"],
+  [["cert", "revoke", "a", "--generation=1000001"], "between 0 and 1000000"],
+  [["cert", "revoke", "--serial=1f", "--generation=1"], "needs a user"],
+  [["cert", "revoke", "--serial="], "hexadecimal"],
+  [["cert", "revoke", "--serial=billing"], "hexadecimal"],
+  [["cert", "revoke", "--file", path("secret")], "holds no certificate"],
+  [["cert", "revoke", "--file", path("missing")], "no such file"],
   [["cert", "ca", "--secret-file", "missing"], "--secret-file missing: no such file or directory"],
   [["get", "a", "--secret-file="], "--secret-file is empty"],
   [["get", "a", "--secret-file", path("secret"), "--cert=c", "--key=k"], "--secret-file and --cert cannot"],

@@ -162,6 +162,10 @@ class MemoryTransport implements Transport {
     return !this.#network.withoutFences.has(id);
   }
 
+  enforcesRevocations(id: bigint): boolean | undefined {
+    return this.supportsFencesAndLogouts(id);
+  }
+
   async *#pieces(to: bigint, view: SnapshotView): AsyncGenerator<Uint8Array> {
     for (let position = 0; position < view.size; position += PIECE_SIZE) {
       if (!this.#network.isOpen(this.#id, to)) throw new Error("the connection was lost");

@@ -31,7 +31,9 @@ async function start(...flags: string[]): Promise<void> {
     ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, ...flags],
   ], { directory });
   await member.logs("now serving peer/client/metrics");
-  await execute(builtExecutable(), ["cert", "issue", "ann", "--secret-file=secret", "--out=."], { directory });
+  await execute(builtExecutable(), ["cert", "issue", "ann", "--secret-file=secret", "--out=.", "--generation=0"], {
+    directory,
+  });
 }
 
 async function asRoot(command: string): Promise<string> {

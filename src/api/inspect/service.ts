@@ -87,7 +87,13 @@ export const inspectService = implement(Inspect, setUp, {
     access: "monitor",
     async handle({ filter }, { member }) {
       const { heard, unheardMembers } = await askAll(member.members, (id) => member.clientsOf(id, filter));
-      return { members: heard.map(({ name, report }) => ({ ...report, member: name })), unheardMembers };
+      const members = heard.map(({ name, report }) => ({ ...report, member: name }));
+      const { serials, generations } = member.revokedCertificates.current;
+      const users = Array.from(generations, ([user, generation]) => ({ user, generation }));
+      const revocations = filter === ""
+        ? [...users, ...Array.from(serials, (serial) => ({ serial }))]
+        : users.filter(({ user }) => user === filter);
+      return { members, unheardMembers, revocations };
     },
   },
   lastRenewals: { ...LOCAL_READ, access: "monitor", handle: lastRenewals },

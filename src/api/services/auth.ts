@@ -13,7 +13,7 @@ import { utf8 } from "../../base/bytes.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { Permission_Type } from "../../gen/authpb/auth_pb.ts";
 import { Auth, AuthenticateResponseSchema, type AuthStatusResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
-import { Auth as KeelsonAuth } from "../../gen/keelson/v1/auth_pb.ts";
+import { Auth as KeelsonAuth, type Revocation } from "../../gen/keelson/v1/auth_pb.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 import { isNameless, type LoginError, NAME_SIZE_MAX } from "../../member/mod.ts";
 import { Code, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
@@ -23,6 +23,7 @@ import { fromApply, fromLogin, fromMember } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import type { PendingResponse } from "../pending_response.ts";
+import { revokeCertificates } from "../revocation.ts";
 import { replicate, responseOf, resultOf, type WriteContext } from "../writes/mod.ts";
 
 /** Bytes that a waiting login holds besides its request. */
@@ -215,13 +216,13 @@ export const authService = implement(Auth, contextOf, {
 const LOGOUT_REMEDIES = {
   jwt: "a JWT is valid until it expires; discard it, or give its user a different password",
   oidc: "an OIDC token is valid until it expires; discard it, and sign out at the identity provider",
-  certificate: "a certificate is valid until it expires; revoke it in --client-crl-file, or delete its user",
+  certificate: "a certificate is valid until it expires; end it with `keelson cert revoke`",
 } as const;
 
-/** Invalidates a simple token. For any other credential, the error explains how to revoke it. */
-export const logoutService = implement(
+/** Ends simple tokens and certificates. The logout of any other credential explains how to revoke it. */
+export const keelsonAuthService = implement(
   KeelsonAuth,
-  ({ member: { facade } }: MemberHost) => ({ facade, headers: facade }),
+  ({ member, clock }: MemberHost) => ({ member, clock, facade: member.facade, headers: member.facade }),
   {
     logout: {
       access: "user",
@@ -234,6 +235,23 @@ export const logoutService = implement(
         if ("olderMemberId" in result) throw ownError("LOGOUT_NEEDS_UPGRADE", { detail: idText(result.olderMemberId) });
         if (result.error !== undefined) throw fromApply(result.error);
         return {};
+      },
+    },
+    revokeCertificates: {
+      access: "admin",
+      effect: "write",
+      audit: aboutRevocation,
+      auditResponse: ({ revocation }) => aboutRevocation(revocation!),
+      handle: revokeCertificates,
+    },
+    certificateGeneration: {
+      access: "admin",
+      effect: "read",
+      audit: ({ user }) => ({ about: { user } }),
+      async handle({ user }, { member, facade, call }) {
+        const unreadable = await facade.access.catchUp(call);
+        if (unreadable !== undefined) throw fromMember(unreadable);
+        return { generation: member.revokedCertificates.generationOf(user) };
       },
     },
   },
@@ -261,6 +279,10 @@ async function readStatus({ facade, call }: WriteContext): Promise<MessageInitSh
 
 function aboutUser({ name }: { readonly name: string }): AuditSubject {
   return { about: { user: name } };
+}
+
+function aboutRevocation({ serial, user, generation }: Omit<Revocation, "$typeName">): AuditSubject {
+  return { about: { serial: serial || undefined, user: user || undefined, generation: generation || undefined } };
 }
 
 /**

@@ -13,7 +13,7 @@
  * That fails with `key not found`, even in the branch that would not run.
  */
 
-export { authService, logoutService } from "./auth.ts";
+export { authService, keelsonAuthService } from "./auth.ts";
 export { browserLeaseService } from "./browser_lease.ts";
 export { browserWatchService } from "./browser_watch.ts";
 export { clusterService } from "./cluster.ts";

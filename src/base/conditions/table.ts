@@ -292,6 +292,11 @@ export const MEMBER_ROWS = {
     "has reloaded a changed protection that is not in effect[: {settings}]",
     RESTART_REMEDY,
   ],
+  REVOCATIONS_UNENFORCED: [
+    "lapse",
+    "are not enforced by {members}: etcd and older releases of Keelson accept revoked certificates",
+    "upgrade or remove those members. Until then, stop them or keep clients away from them",
+  ],
   SETTING_PENDING: ["warning", "has reloaded a changed setting that is not in effect[: {settings}]", RESTART_REMEDY],
   RELOAD_FAILING: [
     "warning",

@@ -360,6 +360,19 @@ export const REASONS = {
     cause:
       "A member runs etcd. Or the token is from a time when one did, and a member's program is unknown because it is down.",
   },
+  REVOCATION_INVALID: {
+    status: "INVALID_ARGUMENT",
+    applied: "no",
+    text: "keelson: invalid revocation: #",
+    cause: "The request does not name exactly one of a serial number and a user, or a field is malformed.",
+  },
+  REVOCATION_NEEDS_UPGRADE: {
+    status: "FAILED_PRECONDITION",
+    applied: "no",
+    text:
+      "keelson: nothing was revoked, because these members would still accept the certificate: #; upgrade or remove them",
+    cause: "A member runs etcd, or a release of Keelson without `cert revoke`.",
+  },
   OIDC_PROVIDER_UNAVAILABLE: {
     status: "UNAVAILABLE",
     applied: "no",

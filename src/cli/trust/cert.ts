@@ -2,10 +2,11 @@ import { existsSync, lstatSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { attempt } from "../../base/errors/attempt.ts";
 import { timeText } from "../../base/text/time_text.ts";
-import { chosenContext, environmentBeside, readSecretFile } from "../../connection/mod.ts";
+import { chosenContext, environmentBeside, type HeldSecret, readSecretFile } from "../../connection/mod.ts";
 import { badArguments, ExitCode, failed, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
-import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
+import { commonNamesIn, derivedBundle, DerivedCa, watchSecrets } from "../../transport/tls/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
+import { askGeneration, chosenGeneration } from "./generation.ts";
 import { issuingSecret } from "./rotation_file.ts";
 
 /** RFC 5280's limit for a common name. */
@@ -30,11 +31,13 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
   if (lifetimeMs < LIFETIME_MS_MIN) throw badArguments("--lifetime must be at least 1s");
   const directory = flags.string("out");
   if (directory === "") throw badArguments("empty string is passed to --out option");
+  const chosen = chosenGeneration(flags);
 
-  const { secrets, issuing, contextName } = await secretsOf(invocation);
+  const { file, secrets, issuing, contextName } = await secretsOf(invocation);
+  const generation = chosen ?? await askGeneration(invocation, user, { file, secrets });
   const nowMs = Date.now();
   const signer = await DerivedCa.of(issuing, "client");
-  const made = await signer.issue({ commonName: user, hosts: [], usages: ["client"], lifetimeMs }, nowMs);
+  const made = await signer.issue({ commonName: user, generation, hosts: [], usages: ["client"], lifetimeMs }, nowMs);
   const stem = join(directory, fileNameOf(user));
   const ca = { path: join(directory, "ca.crt"), text: await derivedBundle(secrets, "client"), mode: 0o644 };
   const certificate = { path: `${stem}.crt`, text: made.certificate, mode: 0o644 };
@@ -53,8 +56,9 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
   }
   const until = timeText(nowMs + lifetimeMs);
   const origin = contextName === undefined ? "" : ` of the context ${contextName}`;
+  const suffix = generation === 0 ? "" : `, generation ${generation}`;
   console.out(
-    `Issued a certificate for user ${JSON.stringify(user)}${origin}, valid until ${until}. Use it with:\n` +
+    `Issued a certificate for user ${JSON.stringify(user)}${origin}${suffix}, valid until ${until}. Use it with:\n` +
       `  --cacert ${ca.path} --cert ${certificate.path} --key ${key.path}\n`,
   );
 }
@@ -62,7 +66,7 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
 /** `contextName` is set if a context has supplied the secret. */
 async function secretsOf(
   { flags, console }: Invocation,
-): Promise<{ secrets: Secrets; issuing: Uint8Array; contextName?: string }> {
+): Promise<HeldSecret & { issuing: Uint8Array; contextName?: string }> {
   const context = flags.isSet("secret-file") && !flags.isSet("context") ? undefined : chosenContext(flags, console);
   const file = await readSecretFile(flags, environmentBeside(context, flags, console), console, context);
   if (file === "" && context !== undefined) {
@@ -71,6 +75,7 @@ async function secretsOf(
   if (file === "") throw badArguments("pass the cluster's secret with --secret-file or KEELSON_SECRET_FILE");
   const { current: secrets, contents } = readInput(() => watchSecrets(file, () => {}), ExitCode.BAD_ARGUMENTS);
   return {
+    file,
     secrets,
     issuing: issuingSecret(contents.files[0]),
     contextName: flags.isSet("secret-file") ? undefined : context?.name,

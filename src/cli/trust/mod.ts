@@ -1,13 +1,13 @@
 /**
  * `keelson secret` and `keelson cert`: the cluster secret, and certificates from it for programs that cannot take the
- * secret.
+ * secret. `cert issue` works without a cluster, and `cert revoke` needs one.
  *
  * Invariants
  * 1. A private key is readable by its owner only, from the moment its file exists.
  * 2. No certificate or key is replaced without --force.
  * 3. The stage of a rotation is recorded in the secret file, and nowhere else.
  *
- * Read in this order: secret, cert; rotation_file, obstacles, rotate, rotation_text.
+ * Read in this order: secret, cert, generation, revoke; rotation_file, obstacles, rotate, rotation_text.
  */
 
 import type { Command, Invocation } from "../../terminal/command_line/mod.ts";
@@ -61,7 +61,7 @@ const SECRET: Command = {
 const CERT: Command = {
   name: "cert",
   group: "Cluster",
-  summary: "Issues client certificates from the cluster secret",
+  summary: "Issues and revokes client certificates",
   examples: ["cert issue billing --secret-file secret --out billing"],
   subcommands: [
     {
@@ -82,14 +82,34 @@ const CERT: Command = {
       summary: "Writes a client certificate for a user",
       examples: ["cert issue billing --secret-file secret --out billing"],
       description: "Writes ca.crt, <user>.crt and <user>.key for any etcd client. The certificate\n" +
-        "authenticates as <user>, who needs an account: see `keelson user add --no-password`.",
+        "authenticates as <user>, who needs an account: see `keelson user add --no-password`.\n" +
+        "It asks the cluster for the user's generation, which `cert revoke` raises. Without a\n" +
+        "cluster it warns, and writes generation 0.",
       argumentCount: 1,
       flags: [
         { name: "out", kind: "string", defaultValue: ".", usage: "directory for the files", completes: "file" },
         { name: "lifetime", kind: "duration", defaultValue: YEAR_MS, usage: "how long the certificate is valid" },
+        { name: "generation", kind: "int", usage: "the user's generation, instead of asking the cluster" },
         { name: "force", kind: "bool", usage: "replace existing files" },
       ],
       run: async (invocation) => (await import("./cert.ts")).issueCertificate(invocation),
+    },
+    {
+      name: "revoke",
+      argumentsUsage: "[user]",
+      completes: [],
+      summary: "Revokes one client certificate, or all of a user",
+      examples: ["cert revoke billing", "cert revoke --file billing.crt", "cert revoke --serial 5f3a9c0d41e2b7a8"],
+      description: "Revokes all certificates that a user has been issued so far, or one certificate. Every\n" +
+        "member refuses them, and closes their connections within seconds. It needs root, and\n" +
+        "never locks out the holder of the secret. `keelson clients` lists the revocations.",
+      flags: [
+        { name: "serial", kind: "string", usage: "revoke the certificate with this hexadecimal serial number" },
+        { name: "file", kind: "string", usage: "revoke the certificate in this file", completes: "file" },
+        { name: "generation", kind: "int", usage: "raise the user's generation to at least this" },
+        { name: "force", kind: "bool", usage: "also revoke an unknown user, or the certificate in use" },
+      ],
+      run: async (invocation) => (await import("./revoke.ts")).revokeCertificate(invocation),
     },
   ],
 };

@@ -74,6 +74,7 @@ function allFindingsOf(cluster: ClusterHealth): Finding[] {
     ),
     ...strays.flatMap((stray) => about(stray.endpoint, [members.length > 0 ? ofStray(stray) : ofUnlisted(stray)])),
     ...ofPublicKeys(members),
+    ...about("revocations", [find(members.flatMap(judged), "REVOCATIONS_UNENFORCED")]),
     ...about("backup", [ofBackup(members)]),
     ...about("namespaces", [...ofNamespaces(members), ...tenantConditions]),
     ...[...new Map(alarms.map((one) => [`${one.code} ${one.facts.memberId}`, one])).values()].flatMap((one) =>
@@ -150,6 +151,8 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
   // Leave out a missing leader here. If no member has one, the cluster's summary reports that once for all.
   const own = member.conditions.filter((one) =>
     one.severity !== "fine" && !isAlarm(one) && one.code !== "NO_LEADER" && (isServing || one.code !== "QUORUM_LOST") &&
+    // Every member that enforces revocations names the others, which is reported once for the cluster.
+    one.code !== "REVOCATIONS_UNENFORCED" &&
     // `ofBackup` reports a late backup, also for releases that have no such condition.
     (one.code !== "BACKUP_LATE" || member.measured?.backup === undefined)
   );

@@ -191,13 +191,16 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
     ...members.filter(({ name, response }) => name !== "" && response === undefined).map(nameOf),
     ...strays.filter(({ conditions }) => !isSpare(conditions)).map(({ endpoint }) => endpoint),
   ];
-  const isProblem = ({ code, severity }: Condition): boolean => severity === "problem" && code !== "NO_LEADER";
+  const isProblem = ({ code, severity }: Condition): boolean =>
+    severity === "problem" && code !== "NO_LEADER" && code !== "REVOCATIONS_UNENFORCED";
+  const unenforced = find(members.flatMap(judged), "REVOCATIONS_UNENFORCED");
   const ill = members.filter((one) =>
     one.response !== undefined && (one.conditions.some(isProblem) || !isCounted(one))
   );
   return [
     ...idle.length > 0 ? [`${idle.join(", ")} does not serve`] : [],
     ...ill.map((member) => `${nameOf(member)} has a problem`),
+    ...unenforced ? [fill("revoked certificates are accepted by {members}", unenforced.facts)] : [],
     ...tenantConditions.some(({ effect }) => effect === "refusal") ? ["tenants' puts are refused"] : [],
   ];
 }

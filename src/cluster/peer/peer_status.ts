@@ -6,6 +6,7 @@ import { announcesFencesAndLogouts } from "./fence.ts";
 import { fieldValue } from "./http/mod.ts";
 import { SERVER_VERSION_FIELD } from "./identity.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
+import { announcesRevocations } from "./revocation_field.ts";
 
 /** Whether a peer is reachable and since when, and the version and capabilities that it has announced. */
 export class PeerStatus {
@@ -21,6 +22,8 @@ export class PeerStatus {
    * unreachable, because proposals for a leader that has just died need their fence most.
    */
   supportsFencesAndLogouts: boolean | undefined;
+  /** Whether the peer refuses revoked certificates. This value is kept too, since it probably returns unchanged. */
+  enforcesRevocations: boolean | undefined;
 
   constructor(clock: Clock, log: Logger, id: bigint, metrics: PeerMetrics) {
     this.#clock = clock;
@@ -44,6 +47,7 @@ export class PeerStatus {
     this.#streamCount++;
     this.#version = fieldValue(fields, SERVER_VERSION_FIELD);
     this.supportsFencesAndLogouts = announcesFencesAndLogouts(fields);
+    this.enforcesRevocations = announcesRevocations(fields);
     this.#activate();
   }
 

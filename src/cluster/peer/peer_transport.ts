@@ -189,6 +189,10 @@ export class PeerTransport implements Transport {
     return this.#peers.get(id)?.status.supportsFencesAndLogouts;
   }
 
+  enforcesRevocations(id: bigint): boolean | undefined {
+    return this.#peers.get(id)?.status.enforcesRevocations;
+  }
+
   #handle(exchange: Http1Exchange): void {
     exchange.path = withUnreservedDecoded(exchange.path);
     if (this.#reports !== undefined && serveReport(exchange, this.#reports)) return;

@@ -12,6 +12,7 @@ import { Bodies } from "./bodies.ts";
 import { decodeMessage } from "./codec/mod.ts";
 import type { PeerContext } from "./context.ts";
 import { FENCE_FIELD, FENCED_PROPOSAL_PATH } from "./fence.ts";
+import { REVOCATION_FIELD } from "./revocation_field.ts";
 import { fieldValue } from "./http/mod.ts";
 import {
   CLUSTER_ID_FIELD,
@@ -113,7 +114,7 @@ export class Routes {
       });
       return replyText(exchange, 412, "to field mismatch", fields);
     }
-    exchange.respond(200, [...fields, FENCE_FIELD]);
+    exchange.respond(200, [...fields, FENCE_FIELD, REVOCATION_FIELD]);
     peer.attach(kind, exchange);
   }
 

@@ -6,6 +6,7 @@ import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
 import { CodecError } from "./codec/mod.ts";
 import { FENCE_FIELD } from "./fence.ts";
+import { REVOCATION_FIELD } from "./revocation_field.ts";
 import { fieldValue, type HttpCall, type HttpCallListener, type HttpError, type PeerUrl } from "./http/mod.ts";
 import { CLUSTER_ID_FIELD, hasStreams, isCredible } from "./identity.ts";
 import type { Link } from "./link.ts";
@@ -55,7 +56,7 @@ export class StreamReader implements HttpCallListener {
     this.#call = client.request(this.#url, {
       method: "GET",
       path: this.#kind.path + idText(identity.id),
-      headers: [...fields, ["X-Raft-To", idText(this.#link.peerId)], FENCE_FIELD],
+      headers: [...fields, ["X-Raft-To", idText(this.#link.peerId)], FENCE_FIELD, REVOCATION_FIELD],
       // After a refusal the connection is reused, because the refusal has just shown that it works.
       needsNewConnection: this.#refusal === 0,
       mayBeMisdirected: this.#refusal !== 0,

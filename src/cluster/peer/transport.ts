@@ -83,6 +83,8 @@ export interface Transport {
    * stream.
    */
   supportsFencesAndLogouts(id: bigint): boolean | undefined;
+  /** Whether the peer refused revoked certificates when it last had a stream. Undefined before its first stream. */
+  enforcesRevocations(id: bigint): boolean | undefined;
 }
 
 /**

@@ -54,12 +54,17 @@ export class StateAccess {
 
   /** Reads the authentication status linearizably, without an entry in the WAL. */
   async readStatus(call: Patience): Promise<{ readonly isEnabled: boolean; readonly revision: number } | MemberError> {
-    return await this.#catchUp(call) ?? { isEnabled: this.isEnabled, revision: this.#replica.keyspace.auth.revision };
+    return await this.catchUp(call) ?? { isEnabled: this.isEnabled, revision: this.#replica.keyspace.auth.revision };
+  }
+
+  /** Waits until this member has applied every change that was acknowledged before the call. */
+  catchUp(call: Patience): Promise<MemberError | undefined> {
+    return new Promise((resolve) => this.#requests.linearizableRead(resolve, call));
   }
 
   /** Reads the alarms of one type linearizably, or all alarms if the type is NONE. */
   async readAlarms(type: number, call: Patience): Promise<readonly Alarm[] | MemberError> {
-    return await this.#catchUp(call) ?? this.#replica.keyspace.alarms.list(type);
+    return await this.catchUp(call) ?? this.#replica.keyspace.alarms.list(type);
   }
 
   /** Returns an error if permissions apply to the caller and it is not authenticated. */
@@ -77,7 +82,7 @@ export class StateAccess {
 
   /** Reads linearizably the user `name`, or the users of `role` if `name` is empty. */
   async readUsers(name: string, role: string, call: Patience): Promise<readonly User[] | MemberError> {
-    const unreadable = await this.#catchUp(call);
+    const unreadable = await this.catchUp(call);
     const { auth } = this.#replica.keyspace;
     return unreadable ?? (name === "" ? auth.holdersOf(role) : [name]).flatMap((each) => auth.user(each) ?? []);
   }
@@ -106,7 +111,7 @@ export class StateAccess {
     granted: Permission,
     call: Patience,
   ): Promise<"not_reduced" | MemberError | undefined> {
-    const unreadable = await this.#catchUp(call);
+    const unreadable = await this.catchUp(call);
     if (unreadable !== undefined) return unreadable;
     return failsToReduce(this.#replica.keyspace.auth.permissions(role) ?? [], granted) ? "not_reduced" : undefined;
   }
@@ -130,10 +135,6 @@ export class StateAccess {
     privilege: Privilege,
     call: Patience,
   ): Promise<AuthError | MemberError | undefined> {
-    return await this.#catchUp(call) ?? this.checkPrivilege(caller, privilege);
-  }
-
-  #catchUp(call: Patience): Promise<MemberError | undefined> {
-    return new Promise((resolve) => this.#requests.linearizableRead(resolve, call));
+    return await this.catchUp(call) ?? this.checkPrivilege(caller, privilege);
   }
 }

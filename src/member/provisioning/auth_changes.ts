@@ -7,9 +7,11 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { Auth } from "../../gen/etcdserverpb/auth_pb.ts";
+import type { ApplyError } from "../../state/apply/mod.ts";
 import type { AuthStore, Permission } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
+import type { MemberError } from "../common/mod.ts";
 import type { StateFacade } from "../facade/mod.ts";
 
 export interface ChangedMember {
@@ -23,6 +25,16 @@ export interface ChangeAudit {
   check(): void;
   /** `request` is that of an administrator's call of `method`. A change that has an error may still have been applied. */
   record(method: DescMethod, request: Uint8Array, error: string | undefined): void;
+}
+
+/** A change has failed. It may still be applied, unless the state machine has refused it. */
+export class ChangeError extends Error {
+  readonly reason: ApplyError | MemberError;
+
+  constructor(reason: ApplyError | MemberError) {
+    super(reason);
+    this.reason = reason;
+  }
 }
 
 /** Errors which mean that another member took the same step first. */
@@ -120,7 +132,7 @@ export class AuthChanges {
         if (error !== undefined && alreadyDone.includes(error)) return resolve(false);
         this.#audit?.record(method, body, error);
         if (error === undefined) resolve(true);
-        else reject(new Error(error));
+        else reject(new ChangeError(error));
       });
     });
   }

@@ -16,10 +16,11 @@
  * 7. An earlier version or password gives access back only as an edit that a member has seen.
  *
  * Read: declarations, grants, ledger, revocations, missing_items, prefix_doubts, auth_changes, record_role,
- * replaced_passwords, reconciler, users_record, standing, provisioner.
+ * replaced_passwords, reconciler, users_record, standing, provisioner. revoked_certificates keeps another record in
+ * the same way.
  */
 
-export type { ChangeAudit } from "./auth_changes.ts";
+export { type ChangeAudit, ChangeError } from "./auth_changes.ts";
 export type { Declarations, DeclaredPermission, DeclaredRole } from "./declarations.ts";
 export { byId, EMPTY_LEDGER, type Item, type Ledger } from "./ledger.ts";
 export {
@@ -32,5 +33,6 @@ export {
   type Review,
 } from "./provisioner.ts";
 export type { ProvisioningReport } from "./reconciler.ts";
+export { REVOCATIONS_ROLE, RevokedCertificates } from "./revoked_certificates.ts";
 export type { Copy, Standing } from "./standing.ts";
 export { USERS_RECORD_ROLE } from "./users_record.ts";

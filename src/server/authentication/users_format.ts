@@ -4,7 +4,13 @@ import * as v from "valibot";
 import { type Document, isNode, isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
 import { compareBytes, EMPTY_BYTES, prefixEnd, utf8 } from "../../base/bytes.ts";
 import { Type as PermissionType } from "../../gen/fields/authpb.ts";
-import { type DeclaredPermission, type DeclaredRole, NAME_SIZE_MAX, USERS_RECORD_ROLE } from "../../member/mod.ts";
+import {
+  type DeclaredPermission,
+  type DeclaredRole,
+  NAME_SIZE_MAX,
+  REVOCATIONS_ROLE,
+  USERS_RECORD_ROLE,
+} from "../../member/mod.ts";
 
 export interface UserEntry {
   readonly name: string;
@@ -29,7 +35,10 @@ const EMPTY_PREFIX = 'must not be empty; for all keys, write key: "\\0" and rang
 const Text = v.pipe(v.unknown(), v.string("must be a string"));
 const Name = v.pipe(Text, v.nonEmpty("must not be empty"));
 const StoredName = v.pipe(Name, v.maxBytes(NAME_SIZE_MAX, `must not have more than ${NAME_SIZE_MAX} bytes`));
-const NOT_RESERVED = v.check((name: string) => name !== USERS_RECORD_ROLE, `the role ${USERS_RECORD_ROLE} is reserved`);
+const NOT_RESERVED = v.check(
+  (name: string) => name !== USERS_RECORD_ROLE && name !== REVOCATIONS_ROLE,
+  ({ input }) => `the role ${input} is reserved`,
+);
 
 function mapping<Entries extends v.ObjectEntries>(entries: Entries) {
   const fields = Object.keys(entries).join(", ");

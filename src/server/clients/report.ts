@@ -1,6 +1,7 @@
 /** Makes this member's part of the response to Inspect.Clients. */
 
 import { attempt } from "../../base/errors/attempt.ts";
+import { SECRET_GENERATION } from "../../base/tls/revocations.ts";
 import { type Census, joinCensuses } from "../../http/mod.ts";
 import type { ClientsReport } from "../../member/mod.ts";
 import { type CertificateSummary, summarizeCertificate } from "../../transport/tls/mod.ts";
@@ -37,10 +38,11 @@ export function clientsReport(
 
 function certificateOf(
   summary: CertificateSummary | undefined,
-): { name: string; serial: string; ca: string; expiryMs: bigint } | undefined {
+): { name: string; serial: string; ca: string; generation?: number; expiryMs: bigint } | undefined {
   if (summary === undefined) return undefined;
   const [name, serial, ca] = [summary.name, summary.serial, summary.ca].map(shortened);
-  return { name, serial, ca, expiryMs: BigInt(summary.notAfterMs) };
+  const generation = summary.generation === SECRET_GENERATION ? 0 : summary.generation;
+  return { name, serial, ca, generation, expiryMs: BigInt(summary.notAfterMs) };
 }
 
 export function shortened(text: string): string {

@@ -110,7 +110,11 @@ async function obey(order: Order, { server, security, record }: Opened): Promise
       return report({ kind: "record", id: order.id, record: await record?.() });
     case "waiting":
       return server.reportWaiting(order.conditions, order.metrics);
+    case "revocations":
+      if (security !== undefined) security.revocations = () => order.revocations;
+      return;
     case "start":
+      security?.closeRevoked();
       return server.start(
         frontOptions(order.plan, relay, { descriptors: serviceDescriptors, log, files: consoleFiles }),
       );

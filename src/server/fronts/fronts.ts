@@ -2,6 +2,7 @@
 
 import { FRONT_THREAD_SIZE } from "../../base/limits.ts";
 import type { Tally } from "../../base/tally.ts";
+import { NO_REVOCATIONS, type Revocations } from "../../base/tls/revocations.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 import type { Census, FrontPlan, OfferingListener } from "../../http/mod.ts";
 import { within } from "../../io/clock.ts";
@@ -37,6 +38,8 @@ const CONNECTIONS_PER_THREAD = { early: 2, further: 50 };
 const RESTART_DELAY_MS = 60_000;
 /** How long a stopping member waits for its front threads to end. */
 const EXIT_MS = 500;
+/** How often the threads get changed revocations, for the connections that they already have. */
+const REVOCATIONS_LOOK_MS = 500;
 
 export interface FrontsOptions extends FrontUrls {
   readonly countMax: number;
@@ -62,6 +65,7 @@ export class Fronts {
   #startedCount = 0;
   #mayStartMs = -Infinity;
   #passedCount = 0;
+  #sharedRevocations: Revocations = NO_REVOCATIONS;
 
   constructor(options: FrontsOptions) {
     this.#options = options;
@@ -105,6 +109,7 @@ export class Fronts {
     const isNewcomer = budget.newcomers.has(connection.remoteAddress);
     budget.newcomers.delete(connection.remoteAddress);
     this.#passedCount++;
+    this.#shareRevocations();
     front.adopt({ kind: "adopt", connection, position, isNewcomer });
     return true;
   }
@@ -112,7 +117,10 @@ export class Fronts {
   start(plan: FrontPlan, methods: readonly Method[]): void {
     this.#services = { waker: systemWaker, clock: systemClock, methods, budget: this.#options.budget };
     for (const front of this.#fronts) this.#connect(front);
+    this.#shareRevocations();
     this.tellState({ kind: "start", plan });
+    const { security, countMax } = this.#options;
+    if (security !== undefined && countMax > 0) this.#tasks.every(REVOCATIONS_LOOK_MS, () => this.#shareRevocations());
   }
 
   tellState(order: StateOrder): void {
@@ -142,6 +150,13 @@ export class Fronts {
   #shareFiles(contents: TlsContents): void {
     this.#options.security?.adopt(contents);
     for (const front of this.#fronts) front.tell({ kind: "files changed", contents });
+  }
+
+  #shareRevocations(): void {
+    const revocations = this.#options.security?.revocations() ?? NO_REVOCATIONS;
+    if (revocations === this.#sharedRevocations) return;
+    this.#sharedRevocations = revocations;
+    this.tellState({ kind: "revocations", revocations });
   }
 
   #chooseThread(): Front | undefined {

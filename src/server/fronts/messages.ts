@@ -4,6 +4,7 @@
  */
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Tally } from "../../base/tally.ts";
+import type { Revocations } from "../../base/tls/revocations.ts";
 import type { Census, ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import type { DetachedConnection } from "../../io/net.ts";
@@ -28,6 +29,7 @@ export interface FrontSetup extends FrontUrls {
 /** An order that replaces the previous one of its kind. A thread that starts later gets the last of each. */
 export type StateOrder =
   | { readonly kind: "waiting"; readonly conditions: readonly Condition[]; readonly metrics: string | undefined }
+  | { readonly kind: "revocations"; readonly revocations: Revocations }
   | { readonly kind: "start"; readonly plan: FrontPlan }
   | { readonly kind: "outage"; readonly outage: Outage | undefined };
 

@@ -4,12 +4,15 @@
  */
 
 import { DerError, DerReader, type DerValue, readSerialNumber, Tag } from "../../base/tls/der.ts";
+import { generationOf } from "../../base/tls/revocations.ts";
 
 export interface Certificate {
   /** The serial number in hexadecimal, without leading zero bytes. */
   readonly serialNumber: string;
   /** The subject's common name; empty where it has none. */
   readonly commonName: string;
+  /** The generation of its user at which it was issued. See base/tls/revocations.ts. */
+  readonly generation: number;
   /** The subject's alternative names. */
   readonly dnsNames: readonly string[];
   readonly uris: readonly string[];
@@ -23,6 +26,7 @@ export interface Certificate {
 
 /** Object identifiers, as the hexadecimal form of their bytes. */
 const COMMON_NAME = "550403";
+const GENERATION_QUALIFIER = "55042c";
 const SUBJECT_ALTERNATIVE_NAME = "551d11";
 
 /** Tags of a GeneralName. */
@@ -63,14 +67,15 @@ export interface CertificateSummary {
   readonly serial: string;
   /** The issuer's common name. */
   readonly ca: string;
+  readonly generation?: number;
   readonly notAfterMs: number;
 }
 
 /** Summarizes a certificate in DER. Throws a DerError. */
 export function summarizeCertificate(der: Uint8Array): CertificateSummary {
   const { subject, issuer, serialNumber: serial, notAfterMs } = readCertificateBody(der);
-  const [name, ca] = [subject, issuer].map((one) => readCommonName(new DerReader(one)));
-  return { name, serial, ca, notAfterMs };
+  const [name, ca] = [subject, issuer].map((one) => readAttribute(one, COMMON_NAME));
+  return { name, serial, ca, generation: readGeneration(subject), notAfterMs };
 }
 
 /** Parses the signed part (TBSCertificate) of a DER certificate. Throws a DerError if it is malformed. */
@@ -95,7 +100,18 @@ export function readCertificateBody(der: Uint8Array): CertificateBody {
 export function certificateOf(body: CertificateBody): Certificate {
   const { serialNumber, notBeforeMs, notAfterMs, subject, extensions } = body;
   const names = readAlternativeNames(extensions.get(SUBJECT_ALTERNATIVE_NAME));
-  return { serialNumber, commonName: readCommonName(new DerReader(subject)), notBeforeMs, notAfterMs, ...names };
+  const commonName = readAttribute(subject, COMMON_NAME);
+  return { serialNumber, commonName, generation: readGeneration(subject), notBeforeMs, notAfterMs, ...names };
+}
+
+/** The field of a certificate that names its user: `--auth-cert-username`. */
+export type UserField = "cn" | "uri" | "dns";
+
+/** Returns the user name in a certificate. Several URIs or DNS names are ambiguous, and so name no user. */
+export function userIn({ commonName, uris, dnsNames }: Certificate, field: UserField): string | undefined {
+  if (field === "cn") return commonName;
+  const names = field === "uri" ? uris : dnsNames;
+  return names.length === 1 ? names[0] : undefined;
 }
 
 function readExtensions(list: DerReader): Map<string, Extension> {
@@ -110,20 +126,25 @@ function readExtensions(list: DerReader): Map<string, Extension> {
   return extensions;
 }
 
-/** If the subject has several common names, the last one is used, as in Go. */
-function readCommonName(subject: DerReader): string {
-  let commonName = "";
+function readGeneration(subject: Uint8Array): number {
+  return generationOf(readAttribute(subject, GENERATION_QUALIFIER));
+}
+
+/** Returns an attribute of a distinguished name, or "". If there are several, the last one is used, as in Go. */
+function readAttribute(name: Uint8Array, id: string): string {
+  const subject = new DerReader(name);
+  let text = "";
   while (!subject.isAtEnd) {
     const attributes = subject.enter(Tag.SET);
     while (!attributes.isAtEnd) {
       const attribute = attributes.enter(Tag.SEQUENCE);
-      if (attribute.take(Tag.OBJECT_ID).toHex() !== COMMON_NAME) continue;
+      if (attribute.take(Tag.OBJECT_ID).toHex() !== id) continue;
       const { tag, content } = attribute.next();
       // Keep a byte order mark. If it were stripped, a certificate for a different name could pass as "root".
-      commonName = new TextDecoder(tag === Tag.BMP_STRING ? "utf-16be" : "utf-8", { ignoreBOM: true }).decode(content);
+      text = new TextDecoder(tag === Tag.BMP_STRING ? "utf-16be" : "utf-8", { ignoreBOM: true }).decode(content);
     }
   }
-  return commonName;
+  return text;
 }
 
 type AlternativeNames = Record<"dnsNames" | "uris" | "emails" | "addresses", string[]>;

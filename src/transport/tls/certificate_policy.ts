@@ -1,8 +1,9 @@
 /** Checks of a certificate that a CA has signed: names, addresses and CRLs, with etcd's rules and error texts. */
 
 import { lookup, reverse } from "node:dns/promises";
+import { revocationReason, type Revocations } from "../../base/tls/revocations.ts";
 import { TlsError } from "../../io/net.ts";
-import { type Certificate, readCertificate } from "./certificate.ts";
+import { type Certificate, readCertificate, type UserField, userIn } from "./certificate.ts";
 import { isForHost } from "./host_names.ts";
 
 export interface CertificatePolicy {
@@ -29,6 +30,12 @@ export function checkChain(chain: readonly Uint8Array[], policy: CertificatePoli
     throw new TlsError("REFUSED", text, { certificate: chain[0], alert: "certificate_revoked" });
   }
   return own;
+}
+
+/** Throws if the cluster has revoked a client's certificate. `own` is the parsed form of `der`. */
+export function checkRevocations(der: Uint8Array, own: Certificate, revocations: Revocations, field: UserField): void {
+  const reason = revocationReason(revocations, own, userIn(own, field));
+  if (reason !== undefined) throw new TlsError("REFUSED", reason, { certificate: der, alert: "certificate_revoked" });
 }
 
 /**

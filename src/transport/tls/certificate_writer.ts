@@ -9,7 +9,7 @@ import { isIP } from "node:net";
 import { DerReader, Tag } from "../../base/tls/der.ts";
 
 const SIGNATURES = { sha256: "2a8648ce3d040302", sha512: "2a8648ce3d040304" } as const;
-const ATTRIBUTES = { CN: "550403", O: "55040a" } as const;
+const ATTRIBUTES = { CN: "550403", O: "55040a", generationQualifier: "55042c" } as const;
 const PURPOSES = { server: "2b06010505070301", client: "2b06010505070302" } as const;
 const KEY_USAGES = { digitalSignature: 0x80, keyEncipherment: 0x20, keyCertSign: 0x04, crlSign: 0x02 } as const;
 /** Context-specific DER tags. */
@@ -52,7 +52,19 @@ export function signCertificate(fields: CertificateFields, key: KeyObject, hash:
  * Go compares a certificate's issuer with the CA's subject byte by byte.
  */
 export function distinguishedName(attribute: keyof typeof ATTRIBUTES, tag: number, text: string): Uint8Array {
-  return sequence(value(Tag.SET, sequence(objectId(ATTRIBUTES[attribute]), value(tag, Buffer.from(text)))));
+  return sequence(relativeName(attribute, tag, text));
+}
+
+/** Encodes a subject with a common name and a generationQualifier. */
+export function qualifiedName(commonName: string, qualifier: string): Uint8Array {
+  return sequence(
+    relativeName("CN", Tag.UTF8_STRING, commonName),
+    relativeName("generationQualifier", Tag.UTF8_STRING, qualifier),
+  );
+}
+
+function relativeName(attribute: keyof typeof ATTRIBUTES, tag: number, text: string): Uint8Array {
+  return value(Tag.SET, sequence(objectId(ATTRIBUTES[attribute]), value(tag, Buffer.from(text))));
 }
 
 export function basicConstraints(role: "leaf" | "ca" | "ca of leaves"): Uint8Array {

@@ -1,5 +1,6 @@
-/** Closes the open connections whose certificate has been revoked, by a CRL or by the removal of its CA. */
+/** Closes the open connections whose certificate has been revoked, by the cluster, a CRL or the removal of its CA. */
 
+import type { Revocations } from "../../base/tls/revocations.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ByteStream, ChainRequest } from "../../io/net.ts";
 import { readCertificate } from "./certificate.ts";
@@ -15,6 +16,8 @@ export interface Trust {
   readonly bundle: string | undefined;
   /** The serial numbers in the CRL. */
   readonly revoked: ReadonlySet<string>;
+  /** What the cluster has revoked. */
+  readonly revocations: Revocations;
 }
 
 /** The role of the other side of a connection. */
@@ -24,8 +27,11 @@ export interface CertifiedStreamsParts {
   readonly log: Logger;
   readonly endpoint: "client" | "peer";
   readonly currentTrust: () => Trust;
-  /** Throws the reason why `trust` does not cover a chain. The chain's expiry is no such reason. */
-  readonly check: (certificates: readonly Uint8Array[], usage: Usage, trust: Trust) => void;
+  /**
+   * Throws the reason why `trust` does not cover a chain. The chain's expiry is no such reason. `earlier` is the trust
+   * that has last covered the chain.
+   */
+  readonly check: (certificates: readonly Uint8Array[], usage: Usage, trust: Trust, earlier?: Trust) => void;
 }
 
 interface Certified {
@@ -59,6 +65,16 @@ export class CertifiedStreams {
     if (!this.#isActive) this.#schedule();
   }
 
+  /** Closes the streams whose certificate the cluster has revoked, before any other work runs. */
+  reviewNow(): void {
+    const found = this.#parts.currentTrust();
+    // A change of the files still has to last until the next look.
+    const trust = { ...this.#trust ?? found, revocations: found.revocations };
+    for (const [stream, certified] of this.#streams) {
+      if (!stream.isClosed) this.#closeUnlessCovered(stream, certified, trust);
+    }
+  }
+
   #schedule(): void {
     this.#isActive = this.#looksWhileIdle || this.#streams.size > 0;
     if (this.#isActive) setTimeout(() => this.#look(), TRUST_LOOK_MS).unref();
@@ -68,9 +84,10 @@ export class CertifiedStreams {
     const found = this.#parts.currentTrust();
     const trust = this.#trust;
     if (trust !== undefined && found.bundle === trust.bundle && found.revoked === trust.revoked) {
-      return this.#review(this.#streams.entries(), trust);
+      this.#trust = found.revocations === trust.revocations ? trust : found;
+      return this.#review(this.#streams.entries(), this.#trust);
     }
-    // A change must last until the next look. A bundle that is being written may lack CAs for a moment.
+    // A change of a file must last until the next look. A bundle that is being written may lack CAs for a moment.
     this.#trust = found;
     for (const stream of this.#streams.keys()) if (stream.isClosed) this.#streams.delete(stream);
     this.#schedule();
@@ -92,7 +109,7 @@ export class CertifiedStreams {
     const { log, endpoint, check } = this.#parts;
     const { certificates } = stream.security!;
     try {
-      check(certificates, certified.usage, trust);
+      check(certificates, certified.usage, trust, certified.coveredBy);
       certified.coveredBy = trust;
     } catch (error) {
       log.warn(`closed a ${endpoint} connection whose certificate is no longer trusted`, {

@@ -6,6 +6,7 @@
 import { createECDH, createHash, hkdfSync, KeyObject } from "node:crypto";
 import * as x509 from "./certificate_writer.ts";
 import { Tag } from "../../base/tls/der.ts";
+import { qualifierOf } from "../../base/tls/revocations.ts";
 import { generateKeys, type MadeCertificate } from "./self_signed.ts";
 
 /**
@@ -15,6 +16,8 @@ export type Realm = "client" | "peer";
 
 export interface CertificateRequest {
   readonly commonName: string;
+  /** The user's generation. Default: 0, which is not written. */
+  readonly generation?: number;
   /** The host names and IP addresses that become the certificate's SANs. */
   readonly hosts: readonly string[];
   readonly usages: readonly ("server" | "client")[];
@@ -82,10 +85,13 @@ export class DerivedCa {
   }
 
   /** Generates a random key, and returns it with a certificate for it that this CA has signed. */
-  async issue({ commonName, hosts, usages, lifetimeMs }: CertificateRequest, nowMs: number): Promise<MadeCertificate> {
+  async issue(request: CertificateRequest, nowMs: number): Promise<MadeCertificate> {
+    const { commonName, generation = 0, hosts, usages, lifetimeMs } = request;
     const { publicKey, key } = await generateKeys("P-256");
     const certificate = this.#sign({
-      subject: x509.distinguishedName("CN", Tag.UTF8_STRING, commonName),
+      subject: generation === 0
+        ? x509.distinguishedName("CN", Tag.UTF8_STRING, commonName)
+        : x509.qualifiedName(commonName, qualifierOf(generation)),
       notBefore: new Date(nowMs - CLOCK_SKEW_MS_MAX),
       notAfter: new Date(nowMs + lifetimeMs),
       publicKey,

@@ -34,6 +34,8 @@ export {
   namesUser,
   readCertificate,
   summarizeCertificate,
+  type UserField,
+  userIn,
 } from "./certificate.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
 export { type ClientPaths, watchClientFiles } from "./client_files.ts";

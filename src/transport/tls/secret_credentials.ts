@@ -13,6 +13,7 @@ import { attempt } from "../../base/errors/attempt.ts";
 import { isWildcardHost } from "../../base/addresses.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
+import { SECRET_GENERATION } from "../../base/tls/revocations.ts";
 import type { Logger } from "../../io/log.ts";
 import { normalAddress, readCertificate } from "./certificate.ts";
 import { CLOCK_SKEW_MS_MAX, derivedBundle, DerivedCa, type Realm } from "./derived_ca.ts";
@@ -180,7 +181,11 @@ export class SecretCredentials {
     const bundle = await derivedBundle(secrets, realm);
     const caNames = commonNamesIn(bundle);
     const names = role === "caller" ? caNames.map(heldCaHost) : subjectNames(hosts);
-    const made = await ca.issue({ commonName, hosts: names, usages: USAGES[role], lifetimeMs: LIFETIME_MS }, nowMs);
+    const generation = role === "caller" ? SECRET_GENERATION : 0;
+    const made = await ca.issue(
+      { commonName, generation, hosts: names, usages: USAGES[role], lifetimeMs: LIFETIME_MS },
+      nowMs,
+    );
     lastUsed.set(this.#identity, secrets);
     this.#issued = {
       pair: { ...made, own: readCertificate(certificatesIn(made.certificate)[0]) },

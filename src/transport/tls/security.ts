@@ -3,6 +3,7 @@ import { reading as naming } from "../../base/errors/reading.ts";
 import { assert } from "../../base/assert.ts";
 import type { Condition } from "../../base/conditions/condition.ts";
 import { timeText } from "../../base/text/time_text.ts";
+import { NO_REVOCATIONS, type Revocations } from "../../base/tls/revocations.ts";
 import type { Logger } from "../../io/log.ts";
 import {
   type ChainRequest,
@@ -16,8 +17,14 @@ import {
   type TlsVersion,
 } from "../../io/net.ts";
 import { refusalText } from "../../io/net_error_text.ts";
-import { checkAddress, checkChain, quoted } from "./certificate_policy.ts";
-import { type Certificate, type CertificateSummary, readCertificate, summarizeCertificate } from "./certificate.ts";
+import { checkAddress, checkChain, checkRevocations, quoted } from "./certificate_policy.ts";
+import {
+  type Certificate,
+  type CertificateSummary,
+  readCertificate,
+  summarizeCertificate,
+  type UserField,
+} from "./certificate.ts";
 import { CertifiedStreams, type Trust } from "./certified_streams.ts";
 import { ClientCertificates } from "./client_certificates.ts";
 import { type ClientFiles, clientFilesOf } from "./client_files.ts";
@@ -71,6 +78,8 @@ export interface SecurityOptions {
   readonly isLenient?: boolean;
   readonly requiresCertificate: boolean;
   readonly revocationFile: string;
+  /** The field by which the cluster's revocation of a user finds its certificates. Default: "cn". */
+  readonly userField?: UserField;
   /** The other side's certificate must have one of these common names or host names. At most one list may be set. */
   readonly commonNames: readonly string[];
   readonly hostNames: readonly string[];
@@ -111,6 +120,8 @@ export class Security {
   readonly options: SecurityOptions;
   /** The certificates that clients of the client port have presented. */
   readonly clientCertificates: ClientCertificates = new ClientCertificates();
+  /** Returns the client certificates that the cluster has revoked, as the same object until they change. */
+  revocations: () => Revocations = () => NO_REVOCATIONS;
   readonly #log: Logger;
   readonly #endpoint: "client" | "peer";
   readonly #onRefused: (refused: RefusedHandshake) => void;
@@ -183,7 +194,7 @@ export class Security {
       log,
       endpoint,
       currentTrust: () => this.#lookAtFiles(),
-      check: (certificates, usage, trust) => this.#checkAgain(certificates, usage, trust),
+      check: (certificates, usage, trust, earlier) => this.#checkAgain(certificates, usage, trust, earlier),
     });
     const onBroken = warningOfBroken(log);
     const reading = options.isLenient ? LENIENT : STRICT;
@@ -229,6 +240,7 @@ export class Security {
       }),
       admit: (security, remoteAddress) => {
         const own = this.#check(security);
+        if (own) checkRevocations(security.certificates[0], own, this.revocations(), this.#userField);
         if (own && this.#endpoint === "client") this.clientCertificates.onOpened(remoteAddress, own);
         // Skip the address check for a Unix socket: it has no address, and no other machine can reach it.
         const host = hostOfPeer(remoteAddress);
@@ -245,6 +257,14 @@ export class Security {
       },
       refused: (remoteAddress, serverName, reason) => this.#tellRefusal(remoteAddress, serverName, reason),
     };
+  }
+
+  /**
+   * Closes the connections of revoked certificates at once, instead of within a second. Call it before serving the
+   * connections that have waited, since they were admitted before the revocations were known.
+   */
+  closeRevoked(): void {
+    if (this.revocations() !== NO_REVOCATIONS) this.#streams.reviewNow();
   }
 
   /** From now on the certificates of other servers must be for `name`, whichever host is called. */
@@ -398,7 +418,11 @@ export class Security {
   /** Reads the files that have changed, and returns the trust that follows from them. */
   #lookAtFiles(): Trust {
     for (const pair of new Set([this.#server, this.#client])) void pair?.current;
-    return { bundle: this.#bundle, revoked: this.#revoked?.current ?? NOTHING_REVOKED };
+    return {
+      bundle: this.#bundle,
+      revoked: this.#revoked?.current ?? NOTHING_REVOKED,
+      revocations: this.revocations(),
+    };
   }
 
   #check({ certificates }: StreamSecurity): Certificate | undefined {
@@ -407,10 +431,19 @@ export class Security {
   }
 
   /** Throws if the chain of an open connection has been revoked. The allowed names change only with a restart. */
-  #checkAgain(certificates: readonly Uint8Array[], usage: ChainRequest["usage"], { bundle, revoked }: Trust): void {
+  #checkAgain(certificates: readonly Uint8Array[], usage: ChainRequest["usage"], trust: Trust, earlier?: Trust): void {
+    const { bundle, revoked, revocations } = trust;
+    if (usage === "client" && revocations !== NO_REVOCATIONS) {
+      checkRevocations(certificates[0], readCertificate(certificates[0]), revocations, this.#userField);
+    }
+    if (earlier !== undefined && earlier.bundle === bundle && earlier.revoked === revoked) return;
     if (revoked.size > 0) checkChain(certificates, { commonNames: [], hostNames: [], revoked });
     const isVerified = usage === "client" || !this.options.isSelfSigned;
     if (bundle !== undefined && isVerified) this.#anchorsOf(bundle).verifyAgain(certificates, usage);
+  }
+
+  get #userField(): UserField {
+    return this.options.userField ?? "cn";
   }
 
   get #files(): Record<FileRole, WatchedFiles<unknown> | undefined> {

@@ -304,6 +304,8 @@ const SOURCES = [
   source(1, Auth.method.authEnable, NOTHING),
   source(1, Auth.method.authDisable, NOTHING),
   source(1, KeelsonAuth.method.logout, NOTHING),
+  source(1, KeelsonAuth.method.revokeCertificates, NOTHING),
+  source(1, KeelsonAuth.method.certificateGeneration, NOTHING),
   source(1, Auth.method.userList, NOTHING),
   source(2, Auth.method.userGet, (random) => ({ name: userName(random) })),
   source(1, Auth.method.roleList, NOTHING),

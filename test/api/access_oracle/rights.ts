@@ -352,6 +352,8 @@ rule(OldServerReflection.method.serverReflectionInfo, open);
 rule(Auth.method.authenticate, open);
 // Each user has one login at a time.
 rule(KeelsonAuth.method.logout, user, (_, rights, name) => rights.endLogins(name));
+rule(KeelsonAuth.method.revokeCertificates, admin);
+rule(KeelsonAuth.method.certificateGeneration, admin);
 rule(Auth.method.authStatus, anybody);
 rule(Auth.method.authEnable, admin);
 rule(Auth.method.authDisable, admin, (_, rights) => {

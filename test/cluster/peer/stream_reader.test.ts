@@ -60,6 +60,7 @@ test("it says who asks, and whom", async () => {
     "x-server-from": "a",
     "x-server-version": "3.7.1",
     "x-keelson-proposal-fence": "1",
+    "x-keelson-revocations": "1",
     "x-min-cluster-version": "3.0.0",
     "x-etcd-cluster-id": "c1",
     "x-peerurls": "http://a:2380",

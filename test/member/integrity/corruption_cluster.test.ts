@@ -76,6 +76,7 @@ test("a start that fails while others are asked for their hashes leaves nothing 
     activeSinceMs: () => undefined,
     versionOf: () => undefined,
     supportsFencesAndLogouts: () => false,
+    enforcesRevocations: () => false,
   };
   const failure = cluster.wait(cluster.begin(machine, { transport }).catch((error) => error));
   expect(await failure).toBeInstanceOf(MemberRemovedError);

@@ -90,7 +90,7 @@ test.each([0, 2])("with %d front threads, clients lists connections and refusals
       count: 3,
     });
     expect(refusals).toMatchObject([{ address: "127.0.0.1", certificate: { name: "stranger", ca: "foreign CA" } }]);
-    expect(rest).toEqual({ omittedCount: 0, unheardMembers: [], partialMembers: [] });
+    expect(rest).toEqual({ omittedCount: 0, revocations: [], unheardMembers: [], partialMembers: [] });
     for (const line of ["clients", "clients -w table"]) {
       const { out } = await ctl(line);
       expect([out.includes("evil\\x1b[2J\\x0aname"), out.includes("\x1b")]).toEqual([true, false]);

@@ -18,6 +18,7 @@ test("a certificate says whose it is, by which names, and until when", async () 
   expect(certificate).toEqual({
     serialNumber: identity.serialNumber,
     commonName: "alice",
+    generation: 0,
     dnsNames: ["alice.example", "*.cluster.example"],
     emails: [],
     uris: ["spiffe://example/alice"],

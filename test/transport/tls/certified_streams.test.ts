@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from "bun:test";
+import { NO_REVOCATIONS } from "../../../src/base/tls/revocations.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import type { ByteStream } from "../../../src/io/net.ts";
 import { CertifiedStreams, TRUST_LOOK_MS } from "../../../src/transport/tls/certified_streams.ts";
@@ -13,13 +14,14 @@ afterEach(() => void jest.useRealTimers());
 
 /** Connects ann and eve. */
 function connect() {
-  const state = { revoked: new Set<string>() };
+  const state = { revoked: new Set<string>(), revocations: NO_REVOCATIONS };
   const certified = new CertifiedStreams({
     log: silentLogger,
     endpoint: "client",
-    currentTrust: () => ({ bundle: "", revoked: state.revoked }),
-    check([certificate], _, { revoked }) {
-      if (revoked.has(readCertificate(certificate).serialNumber)) throw new Error("revoked");
+    currentTrust: () => ({ bundle: "", ...state }),
+    check([certificate], _, { revoked, revocations }) {
+      const { serialNumber } = readCertificate(certificate);
+      if (revoked.has(serialNumber) || revocations.serials.has(serialNumber)) throw new Error("revoked");
     },
   });
   const streams = [ann, eve].map((identity) => {
@@ -35,7 +37,7 @@ function connect() {
     jest.advanceTimersByTime(lookCount * TRUST_LOOK_MS + TRUST_LOOK_MS / 2);
     return streams.map(({ isClosed }) => isClosed);
   };
-  return { state, closedAfter };
+  return { state, closedAfter, certified };
 }
 
 test("a connection is closed once its certificate is revoked, although an earlier CRL has covered it", () => {
@@ -54,8 +56,18 @@ test("a change that lasts for only one look closes nothing", () => {
   expect(closedAfter(3)).toEqual([false, false]);
 });
 
+test("the cluster's revocation closes a connection at the next look, or at once if that is asked for", () => {
+  const { state, closedAfter, certified } = connect();
+  closedAfter(2);
+  state.revocations = { ...NO_REVOCATIONS, serials: new Set([eve.serialNumber]) };
+  expect(closedAfter(0.5)).toEqual([false, true]);
+  state.revocations = { ...NO_REVOCATIONS, serials: new Set([ann.serialNumber]) };
+  certified.reviewNow();
+  expect(closedAfter(0)).toEqual([true, true]);
+});
+
 test("without streams the trust is looked at only for as long as that is wanted", () => {
-  const trust = { bundle: "", revoked: new Set<string>() };
+  const trust = { bundle: "", revoked: new Set<string>(), revocations: NO_REVOCATIONS };
   const currentTrust = jest.fn(() => trust);
   const certified = new CertifiedStreams({ log: silentLogger, endpoint: "peer", currentTrust, check() {} });
   const lookCount = (): number => {

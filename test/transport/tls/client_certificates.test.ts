@@ -9,7 +9,17 @@ const DAY_MS = 24 * HOUR_MS;
 /** A certificate that ends on day `endDay`. The tests begin on day 0. */
 function certificate(commonName: string, endDay: number, lifetimeDays = 365, more = {}): Certificate {
   const dates = { notBeforeMs: (endDay - lifetimeDays) * DAY_MS, notAfterMs: endDay * DAY_MS };
-  return { commonName, serialNumber: "1f", dnsNames: [], uris: [], emails: [], addresses: [], ...dates, ...more };
+  return {
+    commonName,
+    generation: 0,
+    serialNumber: "1f",
+    dnsNames: [],
+    uris: [],
+    emails: [],
+    addresses: [],
+    ...dates,
+    ...more,
+  };
 }
 
 function warningOf(clients: ClientCertificates, nowMs = 0) {

@@ -42,7 +42,7 @@ function filterOf(text = ""): string {
   return /^(\[.+\](:\d+)?|\d+(\.\d+){3}:\d+)$/.test(text) ? remoteHost(text) : text;
 }
 
-function listingOf({ members, unheard_members }: ClientsResponse) {
+function listingOf({ members, unheard_members, revocations }: ClientsResponse) {
   const connections = members.flatMap(({ member, groups }) =>
     groups.map(({ user, is_shared, address, protocol, is_tls, certificate, count }) => ({
       user: user || null,
@@ -72,6 +72,7 @@ function listingOf({ members, unheard_members }: ClientsResponse) {
     ),
     omittedCount: connections.reduce((left, { count }) => left - count, totalCount),
     refusals,
+    revocations: revocations.map(({ serial, user, generation }) => user === "" ? { serial } : { user, generation }),
     unheardMembers: unheard_members,
     partialMembers: members.filter(({ is_partial }) => is_partial).map(({ member }) => member),
   };
@@ -83,7 +84,7 @@ function certificateJson(certificate: ClientCertificate | undefined): Certificat
   return { name, serial, ca, expiry: timeText(Number(expiry_ms)) };
 }
 
-function showTables(session: Session, console: Console, { connections, refusals }: Listing): void {
+function showTables(session: Session, console: Console, { connections, refusals, revocations }: Listing): void {
   const showTable = (titles: string[], rows: string[][]): void =>
     showTitled(session, console, {}, titles, rows.map((row) => row.map(cellText)));
   showTable(
@@ -98,9 +99,14 @@ function showTables(session: Session, console: Console, { connections, refusals 
     ]),
   );
   if (connections.length === 0 && console.isOutputTerminal) console.error("No connection matches.\n");
-  if (refusals.length === 0) return;
-  if (connections.length > 0) console.out("\n");
-  showTable(
+  let hasShown = connections.length > 0;
+  const showFurther = (titles: string[], rows: string[][]): void => {
+    if (rows.length === 0) return;
+    if (hasShown) console.out("\n");
+    hasShown = true;
+    showTable(titles, rows);
+  };
+  showFurther(
     ["refused", "address", "member", "count", ...CERTIFICATE_TITLES, "reason"],
     refusals.map(({ time, address, member, count, certificate, reason }) => [
       time,
@@ -110,6 +116,12 @@ function showTables(session: Session, console: Console, { connections, refusals 
       ...certificateCells(certificate),
       reason,
     ]),
+  );
+  showFurther(
+    ["revoked", "user", "serial", "below generation"],
+    revocations.map(({ serial, user, generation }) =>
+      serial === undefined ? ["user", user, "", String(generation)] : ["certificate", "", serial, ""]
+    ),
   );
 }
 

@@ -31,6 +31,7 @@ const TEXT_COLUMNS = [
   "ca",
   "expires",
   "refused",
+  "revoked",
   "renewed by",
 ];
 

@@ -553,6 +553,38 @@ export const LogoutResponse = /* @__PURE__ */ schema("LogoutResponse", () => ({
 }));
 export type LogoutResponse = Of<typeof LogoutResponse>;
 
+export const RevokeCertificatesRequest = /* @__PURE__ */ schema("RevokeCertificatesRequest", () => ({
+  serial: string(1),
+  user: string(2),
+  generation: uint32(3),
+}));
+export type RevokeCertificatesRequest = Of<typeof RevokeCertificatesRequest>;
+
+export const RevokeCertificatesResponse = /* @__PURE__ */ schema("RevokeCertificatesResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  revocation: message(2, () => Revocation),
+  unconfirmed_members: repeated(string(3)),
+}));
+export type RevokeCertificatesResponse = Of<typeof RevokeCertificatesResponse>;
+
+export const Revocation = /* @__PURE__ */ schema("Revocation", () => ({
+  serial: string(1),
+  user: string(2),
+  generation: uint32(3),
+}));
+export type Revocation = Of<typeof Revocation>;
+
+export const CertificateGenerationRequest = /* @__PURE__ */ schema("CertificateGenerationRequest", () => ({
+  user: string(1),
+}));
+export type CertificateGenerationRequest = Of<typeof CertificateGenerationRequest>;
+
+export const CertificateGenerationResponse = /* @__PURE__ */ schema("CertificateGenerationResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  generation: uint32(2),
+}));
+export type CertificateGenerationResponse = Of<typeof CertificateGenerationResponse>;
+
 export const ClaimRequest = /* @__PURE__ */ schema("ClaimRequest", () => ({
   key: string(1),
 }));
@@ -931,6 +963,7 @@ export type ClientsRequest = Of<typeof ClientsRequest>;
 export const ClientsResponse = /* @__PURE__ */ schema("ClientsResponse", () => ({
   members: repeated(message(1, () => MemberClients)),
   unheard_members: repeated(string(2)),
+  revocations: repeated(message(3, () => Revocation)),
 }));
 export type ClientsResponse = Of<typeof ClientsResponse>;
 
@@ -959,6 +992,7 @@ export const ClientCertificate = /* @__PURE__ */ schema("ClientCertificate", () 
   serial: string(2),
   ca: string(3),
   expiry_ms: int64(4),
+  generation: uint32(5),
 }));
 export type ClientCertificate = Of<typeof ClientCertificate>;
 

@@ -114,7 +114,7 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     roleGrantPermission: FORWARD,
     roleRevokePermission: FORWARD,
   }),
-  ...rows(KeelsonAuth, { logout: FORWARD }),
+  ...rows(KeelsonAuth, { logout: FORWARD, revokeCertificates: FORWARD, certificateGeneration: FORWARD }),
   ...rows(Idempotency, { claim: FORWARD }),
   ...rows(Election, { campaign: BUILT_ON, proclaim: BUILT_ON, leader: BUILT_ON, observe: BUILT_ON, resign: BUILT_ON }),
   ...rows(Lock, { lock: BUILT_ON, unlock: BUILT_ON }),

@@ -1,0 +1,89 @@
+/** Implements keelson.v1.Auth/RevokeCertificates. The members' client ports enforce what it records. */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { utf8 } from "../base/bytes.ts";
+import { CHOSEN_GENERATION_MAX, parseSerial } from "../base/tls/revocations.ts";
+import { nameOf } from "../cluster/membership/mod.ts";
+import type { RevokeCertificatesRequest, RevokeCertificatesResponseSchema } from "../gen/keelson/v1/auth_pb.ts";
+import { type Clock, sleep } from "../io/clock.ts";
+import { ChangeError, type Member, NAME_SIZE_MAX } from "../member/mod.ts";
+import { ownError } from "../transport/rpc/call/mod.ts";
+import { fromRead } from "./errors.ts";
+
+/** How long the other members get to confirm a revocation, and how often each is asked. */
+const CONFIRMATION_MS_MAX = 2000;
+const CONFIRMATION_INTERVAL_MS = 50;
+
+interface RevocationHost {
+  readonly member: Member;
+  readonly clock: Clock;
+}
+
+export async function revokeCertificates(
+  request: RevokeCertificatesRequest,
+  host: RevocationHost,
+): Promise<MessageInitShape<typeof RevokeCertificatesResponseSchema>> {
+  const problem = problemOf(request);
+  if (problem !== undefined) throw ownError("REVOCATION_INVALID", { detail: problem });
+  const ignoring = host.member.membersIgnoringRevocations;
+  if (ignoring.length > 0) throw ownError("REVOCATION_NEEDS_UPGRADE", { detail: ignoring.join(", ") });
+  const revocation = await record(request, host.member).catch((error: unknown) => {
+    throw error instanceof ChangeError ? fromRead(error.reason) : error;
+  });
+  return { revocation, unconfirmedMembers: await unconfirmedMembers(host) };
+}
+
+function problemOf({ serial, user, generation }: RevokeCertificatesRequest): string | undefined {
+  if ((serial === "") === (user === "")) return "name either a serial number or a user";
+  if (utf8(user).length > NAME_SIZE_MAX) return `a user name has at most ${NAME_SIZE_MAX} bytes`;
+  if (generation > CHOSEN_GENERATION_MAX) return `the generation exceeds ${CHOSEN_GENERATION_MAX}`;
+  if (serial === "") return undefined;
+  if (generation > 0) return "only a user has a generation";
+  return parseSerial(serial) === undefined ? "the serial number is not hexadecimal" : undefined;
+}
+
+async function record(
+  request: RevokeCertificatesRequest,
+  member: Member,
+): Promise<{ serial: string } | { user: string; generation: number }> {
+  const { user } = request;
+  const { revokedCertificates } = member;
+  if (user === "") {
+    const serial = parseSerial(request.serial)!;
+    await revokedCertificates.addSerial(serial);
+    return { serial };
+  }
+  const connected = await connectedGeneration(member, user);
+  const generation = Math.max(request.generation, connected + 1, revokedCertificates.generationOf(user) + 1);
+  await revokedCertificates.raiseGeneration(user, generation);
+  return { user, generation };
+}
+
+/**
+ * Returns the highest generation among a user's connected certificates. It exceeds the cluster's after a restore from a
+ * snapshot, or if an operator has chosen it.
+ */
+async function connectedGeneration(member: Member, user: string): Promise<number> {
+  const reports = await Promise.all(member.members.map(({ id }) => member.clientsOf(id, user)));
+  const generations = reports.flatMap((report) => report?.groups ?? [])
+    .filter((group) => group.user === user || group.certificate?.name === user)
+    .map(({ certificate }) => certificate?.generation ?? 0);
+  // Another CA may write any number, which must not exhaust the user's generations.
+  return Math.max(0, ...generations.filter((generation) => generation <= CHOSEN_GENERATION_MAX));
+}
+
+/** Waits until the other members have applied what this one has. Returns the names of those that have not. */
+async function unconfirmedMembers({ member, clock }: RevocationHost): Promise<string[]> {
+  const { appliedIndex } = member.raftStatus;
+  const endMs = clock.monotonicMs() + CONFIRMATION_MS_MAX;
+  const confirms = async (id: bigint): Promise<boolean> => {
+    for (;; await sleep(clock, CONFIRMATION_INTERVAL_MS)) {
+      const state = await member.stateOf(id);
+      if (state === undefined) return false;
+      if (state.appliedIndex >= appliedIndex) return true;
+      if (clock.monotonicMs() >= endMs) return false;
+    }
+  };
+  const names = await Promise.all(member.members.map(async (one) => await confirms(one.id) ? [] : [nameOf(one)]));
+  return names.flat().sort();
+}
