@@ -24,7 +24,7 @@
  * timeline only if the WAL has the same link; any other case starts a new one with a base.
  *
  * Reading: walk, recording, ending, ownership, summary, target, choice, jumps, database_file, replay, verify,
- * inventory, key_usage, log_cursor, survivor. Writing: `archiver/`, beginning with archiver.ts.
+ * inventory, key_usage, later_revocations, log_cursor, survivor. Writing: `archiver/`, beginning with archiver.ts.
  */
 export { Archive } from "./archive.ts";
 export { Archiver, type ArchiverOptions } from "./archiver/archiver.ts";
@@ -35,6 +35,7 @@ export { endingAt, shortfallText } from "./ending.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";
 export { verifyKeys } from "./key_usage.ts";
+export { type LaterRevocations, laterRevocations } from "./later_revocations.ts";
 export { type End, readRecordings, type Recording, type Span } from "./recording.ts";
 export { caveatsOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./archiver/source.ts";

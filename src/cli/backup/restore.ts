@@ -1,14 +1,23 @@
 /** `backup restore` writes the state at a point in time to a data directory or a snapshot file. */
 
-import { caveatsOf, endingAt, incarnationOf, type Replayed, stateAt } from "../../backup/mod.ts";
+import {
+  caveatsOf,
+  chooseRecording,
+  endingAt,
+  incarnationOf,
+  laterRevocations,
+  type Replayed,
+  stateAt,
+} from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
+import { REVOCATIONS_ROLE } from "../../member/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { readTarget } from "../moment.ts";
 import { bumpAbove, stateWriters } from "../utl/mod.ts";
-import { backupEnds, loadParts, selectedRecordings } from "./clusters.ts";
+import { backupEnds, loadParts, recordingsIn, selectedRecordings } from "./clusters.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
@@ -21,15 +30,20 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
   const line = new LiveLine(console);
   let found: Replayed | undefined;
   try {
-    const { archive, selected } = await selectedRecordings(invocation);
+    const { archive, all, selected } = await selectedRecordings(invocation);
     const ends = await backupEnds(archive);
     const parts = await loadParts(flags, console);
+    let kept = { count: 0, caveats: [] as readonly string[] };
     const readState = async (progress: FileProgress) => {
       const onProgress = (index: number): void => {
         progress.check();
         line.show(() => `restoring: entry ${index}`);
       };
+      const { recording } = chooseRecording(selected, target);
+      const whole = flags.string("cluster") === "" ? all : await recordingsIn(archive);
+      const { permissions, caveats } = await laterRevocations(whole, recording, target, { ...parts, progress });
       found = await stateAt(selected, target, { ...parts, progress }, onProgress);
+      kept = { count: found.state.grantMissing(REVOCATIONS_ROLE, permissions), caveats };
       line.clear();
       return found.state.buckets();
     };
@@ -57,20 +71,22 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
     const { state, ms, recording } = found!;
     const text = `revision ${state.revision} of ${timeText(ms)}`;
     const took = formatDuration(Math.round(performance.now() - beganMs));
+    const caveats = [...caveatsOf(found!), ...kept.caveats];
     if (flags.boolean("for-parent")) {
       const result = `Restored ${text} in ${took}`;
-      console.out(`${JSON.stringify({ result, caveats: caveatsOf(found!), isAuthEnabled: state.isAuthEnabled })}\n`);
+      console.out(`${JSON.stringify({ result, caveats, isAuthEnabled: state.isAuthEnabled })}\n`);
       return;
     }
     console.out(isDry ? `It would be ${text}\n` : `Restored ${text} to ${place} in ${took}\n`);
     console.out(detailsOf(found!));
+    if (kept.count > 0) console.out(`Later revocations of certificates stay in force: ${kept.count}.\n`);
     if (target.kind === "newest" && selected.length > 1) {
       const hasLater = selected.some(({ end }) => end !== undefined && end.ms > recording.end!.ms);
       console.out(
         `The backup also has ${hasLater ? "other" : "earlier"} timelines: \`keelson backup list\` shows them.\n`,
       );
     }
-    for (const caveat of caveatsOf(found!)) console.error(`Warning: ${caveat}\n`);
+    for (const caveat of caveats) console.error(`Warning: ${caveat}\n`);
     if (target.kind === "revision" && state.revision >= recording.end!.revision && state.index < recording.end!.index) {
       console.error(
         "Warning: --to-revision stops at the change of a key. Later changes of users, roles and leases are left out; " +

@@ -36,6 +36,9 @@ import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts
 /** Whose defaults apply. Only Keelson's raise the revision unasked: see new_history.ts. */
 type Defaults = "keelson" | "etcdutl";
 
+const LATER_REVOCATIONS_WARNING = "a snapshot cannot know of certificates that were revoked after it was saved, " +
+  "so those are valid again; repeat each such `keelson cert revoke`";
+
 export async function restoreSnapshot(
   invocation: Invocation,
   defaults: Defaults,
@@ -70,6 +73,7 @@ export async function restoreSnapshot(
     );
     await continuation?.record();
     (await console.log()).info("restored snapshot", fields);
+    if (defaults === "keelson") (await console.log()).warn(LATER_REVOCATIONS_WARNING, {});
     return ExitCode.SUCCESS;
   } catch (error) {
     if (interruption.exitCode === undefined) throw asRestoreError(error);

@@ -150,7 +150,10 @@ test.each<Record<string, string>>([{}, { HOME: saved }])(
   async (environment) => {
     const { code, logged } = await attempt([...TWO, AT_NOW], environment);
     expect([code, logged.filter(({ level }) => level === "warn").map(({ message }) => message)])
-      .toEqual([0, [expect.stringContaining("cannot record the value of --continue-at")]]);
+      .toEqual([0, [
+        expect.stringContaining("cannot record the value of --continue-at"),
+        expect.stringContaining("were revoked"),
+      ]]);
   },
 );
 

@@ -4,11 +4,12 @@
  * method may throw DiskError.
  */
 
-import { utf8Text } from "../../../base/bytes.ts";
+import { latin1, utf8Text } from "../../../base/bytes.ts";
 import { updateCrc32c } from "../../../base/crc32c.ts";
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
 import { type Logger, silentLogger } from "../../../io/log.ts";
 import { newRangeRequest } from "../../../transport/wire/mod.ts";
+import type { Permission } from "../../../state/auth/mod.ts";
 import { Keyspace } from "../../../state/keyspace/mod.ts";
 import { type ClusterMember, Membership } from "../../../cluster/membership/mod.ts";
 import type { File } from "../../../io/disk.ts";
@@ -156,6 +157,22 @@ export class OfflineState {
   dropDamaged(isSuspect: IsSuspect): DroppedValue[] {
     this.#state.finishCompaction();
     return dropDamaged(this.#keyspace.store, isSuspect);
+  }
+
+  /** Returns a role's permissions, or none if it does not exist. */
+  permissionsOf(role: string): readonly Permission[] {
+    return this.#keyspace.auth.permissions(role) ?? [];
+  }
+
+  /** Grants a role those of the permissions whose keys it lacks, and returns their number. No entry may be applied afterwards. */
+  grantMissing(role: string, permissions: readonly Permission[]): number {
+    const { auth } = this.#keyspace;
+    const keys = new Set(this.permissionsOf(role).map(({ key }) => latin1(key)));
+    const missing = new Map(permissions.map((one) => [latin1(one.key), one]));
+    for (const key of keys) missing.delete(key);
+    if (missing.size > 0) auth.addRole(role);
+    for (const permission of missing.values()) auth.grantPermission(role, permission);
+    return missing.size;
   }
 
   /** Returns this state as database buckets. Read them before applying another entry. */

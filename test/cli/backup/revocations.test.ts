@@ -1,0 +1,51 @@
+/** What the restores do with the revocations of certificates. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Auth } from "../../../src/gen/keelson/v1/auth_pb.ts";
+import { writeStore } from "../../backup/disasters.ts";
+import { BackupWorld } from "../../backup/support.ts";
+import { runTool } from "../tool.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "keelson-revocations-"));
+let from: string;
+let earlier: { readonly revision: number; readonly ms: number };
+
+beforeAll(async () => {
+  const world = await BackupWorld.start(1);
+  await world.server.call(Auth.method.revokeCertificates, { serial: "1f" });
+  await world.pass(5, 1);
+  earlier = { revision: world.moments.at(-1)!.revision, ms: world.wallMs };
+  await world.pass(5, 1);
+  for (const request of [{ user: "billing" }, { user: "billing" }, { serial: "2e" }]) {
+    await world.server.call(Auth.method.revokeCertificates, request);
+  }
+  await world.pass(2, 1);
+  await world.archive(true);
+  await world.server.stop();
+  from = writeStore(world, directory);
+});
+
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const keelson = (...args: string[]) => runTool(args, { program: "keelson" });
+
+test.each(["--to-revision", "--to-time"])("a restore with %s keeps the newest revocations", async (flag) => {
+  const file = join(directory, `${flag}.db`);
+  const target = flag === "--to-time" ? new Date(earlier.ms).toISOString() : String(earlier.revision);
+  const { out, error } = await keelson("backup", "restore", "--from", from, flag, target, "--output", file);
+  expect([out, error]).toEqual([expect.stringContaining("Later revocations of certificates stay in force: 2."), ""]);
+  expect(readFileSync(file, "latin1").match(/(?<=keelson:revoked-certificates )(?:serial ..|user . billing)/g))
+    .toEqual(["serial 1f", "serial 2e", "user 2 billing"]);
+});
+
+test("a restore from a snapshot says that it cannot know of later revocations", async () => {
+  const file = join(directory, "newest.db");
+  expect((await keelson("backup", "restore", "--from", from, "--output", file)).out).not.toContain("in force");
+  const { logged } = await keelson("snapshot", "restore", file, "--data-dir", join(directory, "restored"));
+  expect(logged.at(-1)).toMatchObject({
+    level: "warn",
+    message: expect.stringContaining("revoked after it was saved"),
+  });
+});
