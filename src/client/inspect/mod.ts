@@ -1,13 +1,14 @@
 /**
  * What the console and the command line both tell an operator about keys: a value's readable form, the difference of two
- * values, the times of changes, the queue of a lock, the keys of a lease and the load of clients.
+ * values, the times of changes, the queue of a lock, the keys of a lease, and clients and their load.
  *
  * It knows nothing of screens or terminals, and changes nothing in a cluster.
  *
- * Read in this order: decode_value, value_difference, leases, lock_queue, change_times, load_text.
+ * Read in this order: decode_value, value_difference, leases, lock_queue, change_times, load_text, client_listing.
  */
 
 export { timesOf } from "./change_times.ts";
+export { clientFilter, type ClientListing, clientListing, type ClientTable, clientTables } from "./client_listing.ts";
 export {
   excerptOf,
   type Format,

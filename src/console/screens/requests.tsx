@@ -4,9 +4,10 @@ import { equalBytes } from "../../base/bytes.ts";
 import { Inspect, type Phases, type SlowCall } from "../../client/messages/mod.ts";
 import { prefixEnd, STATUS_NAMES } from "../../client/mod.ts";
 import { Kept } from "../kept.ts";
-import { type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
+import { argument, type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
 import { follow } from "../parts/follow.ts";
 import { counted, ms, shortTime, size, time } from "../parts/format.ts";
+import { lazy } from "../parts/lazy.tsx";
 import { shownKey } from "../parts/names.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem } from "../parts/screen.tsx";
@@ -14,6 +15,8 @@ import { useRunning } from "../parts/use_loaded.ts";
 import { go, href, route } from "../route.ts";
 import { mayMonitor } from "../session.ts";
 import { Busiest } from "./busiest.tsx";
+
+const Clients = lazy(async () => (await import("./clients.tsx")).Clients);
 
 const CALLS_MAX = 1000;
 
@@ -32,23 +35,29 @@ function commandsOf(): Commands {
   };
 }
 
-const VIEWS = ["Slow requests", "Busiest clients and keys"] as const;
+/** `name` stands in the URL. All views but the first are for monitors. */
+const VIEWS = [
+  { name: "", title: "Slow requests", View: SlowRequests, commands: commandsOf },
+  { name: "busiest", title: "Busiest clients and keys", View: Busiest, commands: topCommands },
+  { name: "clients", title: "Connected clients", View: Clients, commands: clientsCommands },
+] as const;
 
 export function Requests() {
-  const isBusiest = mayMonitor.value && route.value.get("view") === "busiest";
+  const wanted = mayMonitor.value ? route.value.get("view") : "";
+  const { title, View, commands } = VIEWS.find(({ name }) => name === wanted) ?? VIEWS[0];
   return (
     <>
-      <Head title="Requests" commands={isBusiest ? topCommands() : commandsOf()}>
+      <Head title="Requests" commands={commands()}>
         {mayMonitor.value && (
           <Choice
             label="What is shown"
-            names={VIEWS}
-            chosen={VIEWS[isBusiest ? 1 : 0]}
-            onChoose={(chosen) => go("requests", { view: chosen === VIEWS[1] ? "busiest" : "" })}
+            names={VIEWS.map((view) => view.title)}
+            chosen={title}
+            onChoose={(chosen) => go("requests", { view: VIEWS.find((view) => view.title === chosen)!.name })}
           />
         )}
       </Head>
-      {isBusiest ? <Busiest /> : <SlowRequests />}
+      <View />
     </>
   );
 }
@@ -59,6 +68,15 @@ function topCommands(): Commands {
     keelson: `${keelson()} top`,
     curl: curlCall(Inspect.top, {}, true),
     typescript: typescript(program, "Inspect"),
+  };
+}
+
+function clientsCommands(): Commands {
+  const filter = route.value.get("filter");
+  return {
+    keelson: `${keelson()} clients ${filter && argument(filter.replaceAll("\\", "\\\\"))}`.trimEnd(),
+    curl: curlCall(Inspect.clients, { filter }),
+    typescript: typescript(`console.log(await etcd.call(Inspect.clients, ${JSON.stringify({ filter })}));`, "Inspect"),
   };
 }
 

@@ -132,6 +132,7 @@ export async function commands(trial: Trial): Promise<void> {
     ...["watch", `watch?key=${odd}`, `watch?prefix=${odd}`, "leases", `leases?lease=${lease}`, "access?user=ann"],
     ...["access", "access?view=roles", "access?role=app", "namespaces", "namespaces?name=a%5Cxff", "space"],
     ...[`space?prefix=${odd}`, "requests", "requests?view=busiest", "metrics?span=day", "backups"],
+    ...["requests?view=clients", "requests?view=clients&filter=127.0.0.1"],
   ];
   for (const place of places) {
     await trial.run(`the commands of ${place.replace(lease, "ID")} work`, async () => {

@@ -12,6 +12,7 @@
 
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { clients } from "./clients.ts";
 import { cluster } from "./cluster.ts";
 import { commands } from "./commands.ts";
 import { controls } from "./controls.ts";
@@ -56,6 +57,7 @@ try {
       drafts,
       restart,
       secret,
+      clients,
       rollback,
       longRollback,
       live,
