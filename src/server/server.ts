@@ -1,5 +1,6 @@
 /** Assembles a running server from a configuration: the member, its services, and their ports. */
 
+import { prepareEntryBlocks } from "../base/memory/entry_blocks.ts";
 import { hostname } from "node:os";
 import process from "node:process";
 import { isLoopbackEndpoint } from "../base/addresses.ts";
@@ -120,6 +121,7 @@ export async function startServer(
   const writeAudit = () => audit?.writeNow();
   if (audit !== undefined) process.on("exit", writeAudit);
   const stages = hasStages(config) ? new Stages(log) : undefined;
+  if (stages !== undefined) prepareEntryBlocks(prefault);
   // Sockets first: a port in use is found before the data directory is touched.
   const peers = await PeerPort.open(config, security.peer, log, stages);
   let front: ClientPort | undefined;

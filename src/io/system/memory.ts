@@ -1,4 +1,4 @@
-import { open, readFile, writeFile } from "node:fs/promises";
+import { type FileHandle, open, readFile, writeFile } from "node:fs/promises";
 import process from "node:process";
 import { attempt } from "../../base/errors/attempt.ts";
 import { EPERM, loadLibc } from "./libc.ts";
@@ -72,12 +72,14 @@ function peakSize(): number {
   return process.resourceUsage().maxRSS * 1024;
 }
 
+/** The file stays open, because each operation on it wakes a thread. */
+let zeros: Promise<FileHandle | undefined> | undefined;
+
 /**
  * Makes the system provide the pages of `bytes`, by filling them with zeros on the runtime's thread pool. It never
  * rejects: without /dev/zero, each page faults at its first use as usual.
  */
 export async function prefault(bytes: Uint8Array): Promise<void> {
-  const zeros = await open("/dev/zero").catch(() => undefined);
-  await zeros?.read(bytes, 0, bytes.length).catch(() => {});
-  await zeros?.close().catch(() => {});
+  zeros ??= open("/dev/zero").catch(() => undefined);
+  await (await zeros)?.read(bytes, 0, bytes.length).catch(() => {});
 }

@@ -40,7 +40,7 @@
  */
 export * from "./types.ts";
 export { Store } from "./store.ts";
-export { type Prefault, SlabPool } from "./slab.ts";
+export { type Prefault, SlabPool } from "../../base/memory/slab_pool.ts";
 export { RecordView } from "./record.ts";
 export { WriteTransaction } from "./write_transaction.ts";
 export { RangeJob } from "./range/range_job.ts";

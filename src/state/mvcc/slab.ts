@@ -13,10 +13,9 @@
 
 import { assert } from "../../base/assert.ts";
 import { uninitializedBytes } from "../../base/memory/native_bytes.ts";
-import { EMPTY_BYTES, freeBuffer } from "../../base/bytes.ts";
+import { SLAB_SIZE, type SlabPool } from "../../base/memory/slab_pool.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 
-/** The size of a slab. This file does not limit the number of slabs; the quota (`--quota-backend-bytes`) does. */
-export const SLAB_SIZE = 4 * 1024 * 1024;
 /** A larger record gets a buffer of its own, so that at most an eighth of a slab stays unused at its end. */
 export const LARGE_RECORD_SIZE = SLAB_SIZE / 8;
 /**
@@ -25,8 +24,6 @@ export const LARGE_RECORD_SIZE = SLAB_SIZE / 8;
  * random updates would exhaust the budget although the live keys fit, and no compaction would help.
  */
 export const WASTE_SHARE_MAX = 1 / 8;
-/** The number of empty slabs that are kept for reuse. Further slabs are returned to the system at once. */
-const SLAB_POOL_MAX = 2;
 
 export const FRESH = 0;
 export const MOVED = 1;
@@ -36,52 +33,6 @@ export type Stream = 0 | 1 | 2 | 3;
 
 const PAGE_SIZE = 4096;
 const NO_SLAB = -1;
-
-/** Has another thread write to every page of a new slab, so that the page faults do not take this thread's time. */
-export type Prefault = (slab: Uint8Array) => Promise<void>;
-
-/** A store that has taken no more slabs than this may be idle, so none is prepared for it. */
-const UNPREPARED_SLAB_COUNT = 4;
-
-/** Empty slabs waiting to be used again; above SLAB_POOL_MAX they go back to the system. */
-export class SlabPool {
-  /** Bytes of each slab. */
-  readonly slabSize: number;
-  readonly #free: Uint8Array[] = [];
-  readonly #prefault: Prefault | undefined;
-  #takenCount = 0;
-  #isPreparing = false;
-
-  constructor(slabSize: number = SLAB_SIZE, prefault?: Prefault) {
-    this.slabSize = slabSize;
-    this.#prefault = prefault;
-  }
-
-  get size(): number {
-    return (this.#free.length + Number(this.#isPreparing)) * this.slabSize;
-  }
-
-  take(): Uint8Array {
-    const slab = this.#free.pop() ?? uninitializedBytes(this.slabSize);
-    if (++this.#takenCount > UNPREPARED_SLAB_COUNT && this.size === 0) void this.#prepare();
-    return slab;
-  }
-
-  /** Prepares the next slab. It enters the pool only once the other thread has finished with it. */
-  async #prepare(): Promise<void> {
-    if (this.#prefault === undefined) return;
-    const slab = uninitializedBytes(this.slabSize);
-    this.#isPreparing = true;
-    await this.#prefault(slab);
-    this.#isPreparing = false;
-    this.give(slab);
-  }
-
-  give(slab: Uint8Array): void {
-    if (slab.length === this.slabSize && this.#free.length < SLAB_POOL_MAX) this.#free.push(slab);
-    else freeBuffer(slab);
-  }
-}
 
 export class Slabs {
   /**

@@ -8,7 +8,8 @@ import { EVICTABLE_SIZE_MIN } from "./values/stub.ts";
 import { PageCounts } from "./range/page_counts.ts";
 import { Pins } from "./pin.ts";
 import { deleteEventSize, RecordView, sizeWithoutValue, writeDeleteEvent, writeWithoutValue } from "./record.ts";
-import { type SlabPool, Slabs } from "./slab.ts";
+import type { SlabPool } from "../../base/memory/slab_pool.ts";
+import { Slabs } from "./slab.ts";
 import {
   type KeyValueHash,
   NO_ROW,

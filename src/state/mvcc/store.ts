@@ -6,6 +6,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { SlabPool } from "../../base/memory/slab_pool.ts";
 import { CompactionJob } from "./compaction.ts";
 import { EvictionJob } from "./values/eviction_job.ts";
 import { FoundKey, isPlainGet } from "./found_key.ts";
@@ -22,7 +23,6 @@ import { RowNumbers } from "./restore/row_numbers.ts";
 import { RowRestore } from "./restore/row_restore.ts";
 import { liveRows, RowWalk } from "./row_walk.ts";
 import type { ValueFile } from "./values/value_files.ts";
-import { SlabPool } from "./slab.ts";
 import { StoreState } from "./state.ts";
 import { stubSize } from "./values/stub.ts";
 import {

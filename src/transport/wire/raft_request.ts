@@ -7,7 +7,7 @@
  */
 import { EMPTY_BYTES, equalsRange, utf8 } from "../../base/bytes.ts";
 import { assert } from "../../base/assert.ts";
-import { uninitializedBytes } from "../../base/memory/native_bytes.ts";
+import { proposedBlocks } from "../../base/memory/entry_blocks.ts";
 import { rawText } from "../../base/text/raw_text.ts";
 import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";
@@ -20,8 +20,6 @@ import {
 
 true satisfies Handles<typeof RequestHeaderField, "ID" | "username" | "authRevision">;
 
-/** Small entries are allocated from shared blocks of this size. An entry above 1/16 of it gets its own array. */
-const ENTRY_BLOCK_SIZE = 256 * 1024;
 /** The number of slots in the cache of decoded requesters, and the largest encoded requester that is cached. */
 const REQUESTERS_KNOWN_MAX = 1024;
 const REQUESTER_KNOWN_SIZE_MAX = 64;
@@ -81,7 +79,7 @@ export function encodeRaftRequest(
   const headerSize = 1 + requestIdSize(id) + requester.length;
   const size = varintSize(operationTag) + varintSize(body.length) + body.length + 2 + varintSize(headerSize) +
     headerSize;
-  const bytes = takeBytes(size);
+  const bytes = proposedBlocks.take(size);
   let offset = writeVarint(bytes, 0, operationTag);
   offset = writeVarint(bytes, offset, body.length);
   bytes.set(body, offset);
@@ -110,23 +108,6 @@ export function encodeRequester(requester: Requester): Uint8Array {
 
 /** Encodings are cached, because one user usually makes many requests. */
 const encodedRequesters = new WeakMap<Requester, Uint8Array>();
-
-/**
- * The block from which small entries are allocated. Separate arrays would take a fifth of the time of a put. The Raft
- * log drops entries in order, so a block does not long outlive most of its entries.
- */
-let block = EMPTY_BYTES;
-let blockUsed = 0;
-
-function takeBytes(size: number): Uint8Array {
-  if (size > ENTRY_BLOCK_SIZE / 16) return uninitializedBytes(size);
-  if (blockUsed + size > block.length) {
-    block = uninitializedBytes(ENTRY_BLOCK_SIZE);
-    blockUsed = 0;
-  }
-  blockUsed += size;
-  return block.subarray(blockUsed - size, blockUsed);
-}
 
 const entryReader = new WireReader(EMPTY_BYTES);
 

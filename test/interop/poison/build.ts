@@ -37,6 +37,10 @@ const REWRITES: Readonly<Record<string, readonly (readonly [text: string, replac
     ["give(buffer: Uint8Array): boolean {", "$& poison(buffer);"],
   ],
   "base/memory/native_bytes.ts": [["? new Uint8Array(size) :", "? poison(new Uint8Array(size)) :"]],
+  "base/memory/slab_pool.ts": [
+    ["this.#free.pop()", "untouched($&)"],
+    ["give(slab: Uint8Array): void {", "$& poison(slab);"],
+  ],
   "base/varint.ts": [["reset(): void {", "$& poison(this.bytes.subarray(0, this.position));"]],
   "io/system/disk.ts": [["#read(target: Uint8Array, position: number): Promise<number> {", "$& poison(target);"]],
   "io/system/net/bun_stream.ts": [
@@ -47,10 +51,6 @@ const REWRITES: Readonly<Record<string, readonly (readonly [text: string, replac
     ],
   ],
   "observability/audit/trail.ts": [["this.#size = this.lineCount = 0;", "poison(this.lines); $&"]],
-  "state/mvcc/slab.ts": [
-    ["this.#free.pop()", "untouched($&)"],
-    ["give(slab: Uint8Array): void {", "$& poison(slab);"],
-  ],
   "state/watch/batch.ts": [
     ["this.#usedSize = this.#copies.length = 0;", "poison(this.#buffer!.subarray(0, this.#usedSize)); $&"],
   ],

@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { History, HISTORY_CHUNK_ROWS } from "../../../src/state/mvcc/history.ts";
 import { TOMBSTONE } from "../../../src/state/mvcc/history_chunk.ts";
 import { writeFrame } from "../../../src/state/mvcc/record.ts";
-import { FRESH, SlabPool, Slabs } from "../../../src/state/mvcc/slab.ts";
+import { SlabPool } from "../../../src/base/memory/slab_pool.ts";
+import { FRESH, Slabs } from "../../../src/state/mvcc/slab.ts";
 import { Random } from "./support.ts";
 
 const CHUNKS = 5;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { compareBytes, EMPTY_BYTES, utf8, utf8Text } from "../../../src/base/bytes.ts";
-import { LARGE_RECORD_SIZE, SLAB_SIZE } from "../../../src/state/mvcc/slab.ts";
+import { SLAB_SIZE } from "../../../src/base/memory/slab_pool.ts";
+import { LARGE_RECORD_SIZE } from "../../../src/state/mvcc/slab.ts";
 import { PIN_LOOKS_MAX } from "../../../src/state/mvcc/pin.ts";
 import {
   CompactedError,

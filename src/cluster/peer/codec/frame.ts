@@ -1,7 +1,8 @@
 /** The parts of every stream: big-endian integers of 8 bytes, and runs of bytes whose size such an integer gives. */
 
 import { BufferPool } from "../../../base/memory/buffer_pool.ts";
-import { uninitializedBytes } from "../../../base/memory/native_bytes.ts";
+import { receivedBlocks } from "../../../base/memory/entry_blocks.ts";
+import { copyBytes, uninitializedBytes } from "../../../base/memory/native_bytes.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { WireWriter } from "../../../base/varint.ts";
 import { CodecError } from "./error.ts";
@@ -11,6 +12,12 @@ export const INTEGER_SIZE = 8;
 
 /** Smallest buffer for a frame that spans chunks. It doubles as bytes arrive. */
 const GATHERED_SIZE_MIN = 2048;
+
+/**
+ * A smaller frame gets an array of its own. It may be a heartbeat or a read, and a stream of those would leave each
+ * entry alone in a block that it keeps in memory.
+ */
+const SHARED_FRAME_SIZE_MIN = 1024;
 
 const TWO_32 = 4294967296;
 
@@ -76,11 +83,11 @@ export class FrameBuffer {
 
   /** Takes `chunk[start, end)`, the end of the frame. Returns the whole frame, which belongs to the caller. */
   take(chunk: Uint8Array, start: number, end: number): Uint8Array {
-    // Entries may stay in memory for long, so a frame gets an array of exactly its size.
-    const frame = uninitializedBytes(this.#length + end - start);
-    frame.set(chunk.subarray(start, end), this.#length);
+    const size = this.#length + end - start;
+    const frame = size < SHARED_FRAME_SIZE_MIN ? uninitializedBytes(size) : receivedBlocks.take(size);
+    copyBytes(chunk, start, end, frame, this.#length);
     if (this.#length === 0) return frame;
-    frame.set(this.#bytes.subarray(0, this.#length));
+    copyBytes(this.#bytes, 0, this.#length, frame, 0);
     buffers.give(this.#bytes);
     this.#bytes = EMPTY_BYTES;
     this.#length = 0;
