@@ -22,7 +22,10 @@ export function appendProposal(state: State, { entries, term, index, logTerm }: 
   if (!mayAppend(state, dataSize(entries)) || (term !== 0 && !takeEpoch(state, index, logTerm))) {
     return "proposal dropped";
   }
-  for (let i = 0; i < entries.length; i++) appendProposed(state, entries[i].data, entries[i].type);
+  for (let i = 0; i < entries.length; i++) {
+    const { data, type, decoded } = entries[i];
+    appendProposed(state, data, type, decoded);
+  }
   return "accepted";
 }
 
@@ -80,8 +83,8 @@ export function dropProposal(): StepOutcome {
 }
 
 /** Appends an entry of this term. `replicate` then sends and acknowledges all entries appended together. */
-export function appendToLog(state: State, data: Uint8Array, type: EntryType): void {
-  state.log.append({ term: state.term, index: state.log.lastIndex + 1, type, data });
+export function appendToLog(state: State, data: Uint8Array, type: EntryType, decoded?: unknown): void {
+  state.log.append({ term: state.term, index: state.log.lastIndex + 1, type, data, decoded });
   state.uncommittedSize += data.length;
   state.isReplicationDue = true;
 }
@@ -111,8 +114,8 @@ function takeEpoch({ epochs }: State, run: number, epoch: number): boolean {
   return epoch >= highest;
 }
 
-function appendProposed(state: State, data: Uint8Array, type: EntryType): void {
-  if (type === EntryType.NORMAL) return appendToLog(state, data, type);
+function appendProposed(state: State, data: Uint8Array, type: EntryType, decoded?: unknown): void {
+  if (type === EntryType.NORMAL) return appendToLog(state, data, type, decoded);
   if (isConfChangeRefused(state, { data, type })) return appendToLog(state, EMPTY_BYTES, EntryType.NORMAL);
   appendToLog(state, data, type);
   state.pendingConfIndex = state.log.lastIndex;

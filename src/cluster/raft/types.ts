@@ -14,6 +14,11 @@ export interface Entry {
   readonly index: number;
   readonly type: EntryType;
   readonly data: Uint8Array;
+  /**
+   * What the state machine has already derived from `data`. It is neither stored nor sent, and Raft only copies it from
+   * a proposal to its entry.
+   */
+  decoded?: unknown;
 }
 
 export const NO_ENTRIES: readonly Entry[] = [];

@@ -83,8 +83,9 @@ export class ProposalChecks {
     return sound;
   }
 
-  #checkEntry({ type, data }: Entry): Steps<void> | undefined {
-    if (type === EntryType.NORMAL) return checkProposal(this.#parts.membership, data);
+  #checkEntry(entry: Entry): Steps<void> | undefined {
+    const { type, data } = entry;
+    if (type === EntryType.NORMAL) return checkProposal(this.#parts.membership, entry);
     if (type !== EntryType.CONF_CHANGE) throw new Error(`entries of type ${type} are not proposed`);
     checkConfChange(data);
     return undefined;

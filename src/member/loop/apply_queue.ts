@@ -1,5 +1,5 @@
 import type { Steps } from "../../base/steps.ts";
-import { type Applier, type Outcome, readEntry } from "../../state/apply/mod.ts";
+import { type Applier, type Outcome, readEntry, takeKeptWrite } from "../../state/apply/mod.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { DamagedValueError } from "../../storage/error.ts";
@@ -116,8 +116,9 @@ export class ApplyQueue {
       this.#advance(entry);
       return onEmptyEntry(entry);
     }
+    const write = takeKeptWrite(entry);
     if (this.#parts.replica.isBroken) return this.#advance(entry);
-    const request = readEntry(entry.data);
+    const request = write?.envelope ?? readEntry(entry.data);
     const source = proposals.sourceOf(request.member, request.sequence);
     const startMs = clock.monotonicMs();
     const result = applier.apply(request.operation, request.body, {
@@ -127,6 +128,7 @@ export class ApplyQueue {
       reservation: source?.reservation,
       isReplay: entry.index <= replayEndIndex,
       requester: request,
+      decoded: write?.request,
     });
     if ("next" in result) {
       this.#running = { entry, request, startMs, steps: result, isLoading: false };

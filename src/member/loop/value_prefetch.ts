@@ -26,10 +26,11 @@ export class ValuePrefetch {
   add(entries: readonly Entry[]): void {
     const { store } = this.#replica.keyspace;
     if (!store.hasStubs || this.#replica.phase === "installing") return;
-    for (const { type, index, data } of entries) {
+    for (const entry of entries) {
+      const { type, index, data } = entry;
       this.release(index);
       if (type !== EntryType.NORMAL || data.length === 0) continue;
-      const rows = expectedRows(store, data);
+      const rows = expectedRows(store, entry);
       if (rows.length === 0) continue;
       const size = rows.reduce((sum, row) => sum + store.recordSize(row, RECORD_FULL), 0);
       if (this.#size + size > PREFETCHED_SIZE_MAX) continue;

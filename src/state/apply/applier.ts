@@ -59,6 +59,8 @@ export interface ApplyContext {
   readonly isReplay: boolean;
   /** The user on whose behalf the entry was proposed. It is checked only while authentication is enabled. */
   readonly requester: Requester;
+  /** The operation's request, if it has been decoded already. */
+  readonly decoded?: EntryRequest;
 }
 
 /** Executes the operations of committed entries on one keyspace and the membership, in log order. */
@@ -80,6 +82,7 @@ export class Applier {
    * `body` holds, there is an outcome. A step throws if the effect depends on a value that cannot be read.
    */
   apply(operation: number, body: Uint8Array, context: ApplyContext): Outcome | Steps<Outcome> {
+    if (context.decoded !== undefined) return this.#perform(context.decoded, context);
     const isLong = operation === RaftOperation.TXN && body.length > TXN_TURN_SIZE_MAX;
     return isLong ? this.#performLong(body, context) : this.#perform(readRequest(operation, body), context);
   }

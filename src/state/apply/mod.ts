@@ -15,7 +15,7 @@
  * 5. Every entry has an outcome, and a malformed or invalid request changes nothing. So neither a client nor another
  *    member can permanently stop a member with an entry.
  *
- * Read: limits, outcome, message, request, cost, gates, txn_search, access, operations, values, txn_writes, txn (txn_path,
+ * Read: limits, outcome, message, request, decoded_write, cost, gates, txn_search, access, operations, values, txn_writes, txn (txn_path,
  * txn_compare, txn_execution), response, login_fields, auth, cluster, applier, validation, old_requests.
  *
  * A WAL with v2 requests is accepted if etcd 3.6 would accept it. (etcd 3.7 crashes on all v2 requests except those for
@@ -38,6 +38,7 @@ export { Applier, TXN_TURN_SIZE_MAX } from "./applier.ts";
 export { OldRequestError, refuseOldRequest } from "./old_requests.ts";
 export { decodeMessage, TextError } from "./message.ts";
 export { decodeTxn, isAuthOperation, isBarrier, oldestRevisionRead, readEntry } from "./request.ts";
+export { takeKeptWrite } from "./decoded_write.ts";
 export { finishRange } from "./operations.ts";
 export { expectedRows } from "./values.ts";
 export { DeferredCopy } from "../mvcc/mod.ts";

@@ -187,11 +187,13 @@ function partOf(copy: DeferredCopy): BodyPart {
 }
 
 const PART_COPY_SIZE_MAX = 256;
+/** This holds the response to a transaction of one put. An array of 256 bytes takes five times as long to allocate. */
+const PART_SIZE_MIN = 32;
 
 /** Builds the parts of a response. Bytes accumulate in one buffer until a streamed or deferred part interrupts them. */
 class PartWriter {
   readonly #parts: BodyPart[] = [];
-  #writer = new WireWriter();
+  #writer = new WireWriter(PART_SIZE_MIN);
 
   finish(): BodyPart[] {
     this.#cut();
@@ -253,7 +255,7 @@ class PartWriter {
     const isSmall = this.#writer.position <= PART_COPY_SIZE_MAX;
     this.#parts.push(isSmall ? this.#writer.finish() : this.#writer.view());
     if (isSmall) this.#writer.reset();
-    else this.#writer = new WireWriter();
+    else this.#writer = new WireWriter(PART_SIZE_MIN);
   }
 }
 

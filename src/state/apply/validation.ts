@@ -30,6 +30,7 @@ import {
   TxnDecoder,
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
+import { type DecodedCarrier, keepShortWrite } from "./decoded_write.ts";
 import { decodeMessage } from "./message.ts";
 import { readConfChange } from "./cluster.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -136,19 +137,23 @@ function objectionToOperation(operation: SingleOperation): Objection | undefined
 // --- entries that other members pass on
 
 /**
- * Throws if `data`, the content of a normal entry, is invalid. For a long transaction it returns steps, which may throw
- * instead. `membership` is not changed.
+ * Throws if the content of a normal entry is invalid. For a long transaction it returns steps, which may throw instead.
+ * `membership` is not changed.
  */
-export function checkProposal(membership: Membership, data: Uint8Array): Steps<void> | undefined {
+export function checkProposal(membership: Membership, entry: DecodedCarrier): Steps<void> | undefined {
+  const { data } = entry;
   // A new leader appends an empty entry, which etcd skips.
   if (data.length === 0) return undefined;
-  const { operation, body, member, sequence } = decodeRaftRequest(data);
+  const envelope = decodeRaftRequest(data);
+  const { operation, body, member, sequence } = envelope;
   if (operation !== RaftOperation.V2) {
     if (countOperations(data) > 1) throw new Error("an entry with several operations");
     if (member === 0 && sequence === 0) throw new Error("a request without an id");
   }
+  const write = keepShortWrite(entry, envelope);
+  if (write?.kind === "txn") return checkDecodedTxn(write.txn);
   if (operation === RaftOperation.TXN) return checkTxn(body);
-  const request = decodeRequest(operation, body);
+  const request = write ?? decodeRequest(operation, body);
   if (request === undefined) throw new Error(`an operation that this version does not know (field ${operation})`);
   throwIfObjected(objectionToRequest(request));
   if (request.kind === "cluster") dryRun(membership, request);
@@ -156,11 +161,14 @@ export function checkProposal(membership: Membership, data: Uint8Array): Steps<v
   return undefined;
 }
 
-/** The limit on operations is a per-member setting, so it is not enforced for forwarded proposals. */
 function checkTxn(body: Uint8Array): Steps<void> | undefined {
   const decoder = new TxnDecoder(body);
-  if (!decoder.step(TXN_STEP_OPERATIONS)) return checkLongTxn(decoder);
-  const objection = validateTxn(decoder.request, Infinity);
+  return decoder.step(TXN_STEP_OPERATIONS) ? checkDecodedTxn(decoder.request) : checkLongTxn(decoder);
+}
+
+/** The limit on operations is a per-member setting, so it is not enforced for forwarded proposals. */
+function checkDecodedTxn(txn: TxnRequest): Steps<void> | undefined {
+  const objection = validateTxn(txn, Infinity);
   return typeof objection === "object" ? throwIfFound(objection) : throwIfObjected(objection);
 }
 

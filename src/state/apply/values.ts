@@ -8,13 +8,13 @@ import { WireError } from "../../base/varint.ts";
 import { type Store, ValueWindow } from "../mvcc/mod.ts";
 import {
   CompareTarget,
-  decodePutRequest,
   RaftOperation,
   TxnDecoder,
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
+import { type DecodedCarrier, keepShortWrite, keptWrite } from "./decoded_write.ts";
 import { TXN_STEP_OPERATIONS } from "./limits.ts";
-import { readEntry } from "./request.ts";
+import { type EntryRequest, readEntry } from "./request.ts";
 
 /** The number of keys of a compared range whose values are prefetched. The rest are read when the entry is applied. */
 const EXPECTED_RANGE_ROWS = 16;
@@ -35,21 +35,25 @@ export function* withValue<T>(store: Store, row: number, use: () => T): Steps<T 
  * Returns the MVCC records (rows) whose values a normal log entry would need if it were applied now, in any of its
  * branches. It is only a hint: earlier entries may replace the rows, and a very long transaction is not looked at.
  */
-export function expectedRows(store: Store, data: Uint8Array): number[] {
-  const { operation, body } = readEntry(data);
+export function expectedRows(store: Store, entry: DecodedCarrier): number[] {
   const rows: number[] = [];
   try {
-    if (operation === RaftOperation.PUT) {
-      const { key, ignoreValue } = decodePutRequest(body);
-      if (ignoreValue) rows.push(store.getRow(key, 0));
-    } else if (operation === RaftOperation.TXN) {
-      const decoder = new TxnDecoder(body);
-      if (decoder.step(TXN_STEP_OPERATIONS)) addRowsOf(store, decoder.request, rows);
-    }
+    const request = keptWrite(entry)?.request ?? decodeWrite(entry);
+    if (request?.kind === "txn") addRowsOf(store, request.txn, rows);
+    else if (request?.kind === "put" && request.put.ignoreValue) rows.push(store.getRow(request.put.key, 0));
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
   }
   return rows.length === 0 ? rows : rows.filter((row) => !store.isInMemory(row));
+}
+
+/** Decodes a write of keys that one step can decode. Throws WireError. */
+function decodeWrite(entry: DecodedCarrier): EntryRequest | undefined {
+  const envelope = readEntry(entry.data);
+  const write = keepShortWrite(entry, envelope);
+  if (write !== undefined || envelope.operation !== RaftOperation.TXN) return write;
+  const decoder = new TxnDecoder(envelope.body);
+  return decoder.step(TXN_STEP_OPERATIONS) ? { kind: "txn", txn: decoder.request } : undefined;
 }
 
 function addRowsOf(store: Store, { compare, success, failure }: TxnRequest, rows: number[]): void {

@@ -222,7 +222,7 @@ export function readEntry(reader: WireReader, size: number): Entry {
   }
   reader.end = end;
   if (type !== 0 && type !== 1 && type !== 2) throw new CodecError(`there are no entries of type ${type}`);
-  return { term, index, type, data };
+  return { term, index, type, data, decoded: undefined };
 }
 
 function decodeSnapshot(bytes: Uint8Array): Snapshot {
