@@ -9,9 +9,9 @@ import { type Prefault, SlabPool } from "./slab_pool.ts";
 
 const BLOCK_SIZE = 256 * 1024;
 /** A block that another thread prepares is larger, because asking that thread costs as much as a dozen page faults. */
-const PREPARED_BLOCK_SIZE = 1024 * 1024;
+const PREPARED_BLOCK_SIZE = 2 * 1024 * 1024;
 /** A piece above this fraction of a block gets its own array, which limits the unused end of a block. */
-const PIECE_SHARE_MAX = 1 / 8;
+const PIECE_SHARE_MAX = 1 / 4;
 
 class EntryBlocks {
   #pool = new SlabPool(BLOCK_SIZE);
