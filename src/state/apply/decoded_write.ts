@@ -46,7 +46,9 @@ export function takeKeptWrite(entry: DecodedCarrier): DecodedWrite | undefined {
 }
 
 function decodeShortWrite({ operation, body }: RaftRequest): EntryRequest | undefined {
-  if (operation === RaftOperation.PUT || operation === RaftOperation.DELETE_RANGE) return decodeRequest(operation, body);
+  if (operation === RaftOperation.PUT || operation === RaftOperation.DELETE_RANGE) {
+    return decodeRequest(operation, body);
+  }
   if (operation !== RaftOperation.TXN) return undefined;
   const decoder = new TxnDecoder(body);
   return decoder.step(SHORT_TXN_FIELDS_MAX + 1) ? { kind: "txn", txn: decoder.request } : undefined;

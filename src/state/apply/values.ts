@@ -6,12 +6,7 @@
 import type { Steps } from "../../base/steps.ts";
 import { WireError } from "../../base/varint.ts";
 import { type Store, ValueWindow } from "../mvcc/mod.ts";
-import {
-  CompareTarget,
-  RaftOperation,
-  TxnDecoder,
-  type TxnRequest,
-} from "../../transport/wire/mod.ts";
+import { CompareTarget, RaftOperation, TxnDecoder, type TxnRequest } from "../../transport/wire/mod.ts";
 import { type DecodedCarrier, keepShortWrite, keptWrite } from "./decoded_write.ts";
 import { TXN_STEP_OPERATIONS } from "./limits.ts";
 import { type EntryRequest, readEntry } from "./request.ts";
