@@ -75,9 +75,12 @@ export class Keyring {
     this.sealing.use([...new Set([current, ...this.#listed, ...earlier])]);
   }
 
-  /** Chooses the key of a new archive. That is the oldest one, since other members may not have a later one yet. */
+  /**
+   * Chooses the key of a new archive. That is the newest one: an earlier one may have leaked, and a store without
+   * overwrites could never replace it. A member that lacks the key warns, and stores nothing until it has it.
+   */
   adoptForNewArchive(): void {
-    this.adopt(this.#listed.includes(this.#current) ? this.#current : this.#listed[0], []);
+    this.adopt(this.#listed.at(-1)!, []);
   }
 
   /**

@@ -27,10 +27,10 @@ class Cluster {
     this.world = world;
   }
 
-  /** Returns a cluster whose archive has several bases, all with the old key. */
-  static async start(seed = 1): Promise<Cluster> {
+  /** Returns a cluster whose archive has several bases, by default all with the old key. */
+  static async start(seed = 1, file = [OLD]): Promise<Cluster> {
     const cluster = new Cluster(await BackupWorld.start(seed, { intervalMs: 1000, baseIntervalMs: 5000 }));
-    cluster.boot(0, [OLD]);
+    cluster.boot(0, file);
     await cluster.pass(8);
     return cluster;
   }
@@ -141,6 +141,14 @@ test("an archive that was never rotated has only the objects and the format of r
     [],
     [],
   ]);
+});
+
+test("a new archive begins with the last key of the file, also in a store without overwrites", async () => {
+  await using cluster = await Cluster.start(1, [OLD, NEW]);
+  cluster.world.objects.isLocked = true;
+  await cluster.pass(8);
+  expect([await cluster.namesWith(OLD), cluster.world.names("keys/"), cluster.warning()]).toEqual([[], [], undefined]);
+  await cluster.expectWhole(NEW);
 });
 
 test("no object has the new key until every member has it, and then all get it", async () => {
