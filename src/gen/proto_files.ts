@@ -2161,7 +2161,7 @@ message ClientCertificate {
 }
 
 message SecretUseRequest {
-  // The name of a CA. If a member has more clients than it can list, it first omits those with certificates of this CA.
+  // The name of a CA. If a member has more clients than it can list, it first omits those that have moved to this CA.
   string ca = 1;
 }
 
@@ -2185,11 +2185,14 @@ message MemberSecretUse {
   // For how long \`clients\` is complete: since the member's start, or since it last saw a client that it has forgotten.
   // This does not cover clients without a certificate from a secret, of which a thread remembers the last 100.
   int64 recorded_ms = 5;
-  // Whether a thread did not respond, or \`clients\` has no space for some that lack a certificate of the request's CA.
+  // Whether a thread did not respond, or \`clients\` has no space for some that have not moved to the request's CA.
   bool is_partial = 6;
+  // The addresses of the clients that have refused the member's certificate in the last 10 minutes.
+  repeated string distrusting_addresses = 7;
 }
 
-// The open and closed TLS connections from one address with the same kind of certificate.
+// The open and closed TLS connections from one address with the same kinds of certificate on both sides. A client whose
+// certificate has been revoked is omitted.
 message RecentClient {
   // The certificate's common name. Without a certificate, the user of the latest connection, if it had one.
   string name = 1;
@@ -2203,6 +2206,8 @@ message RecentClient {
   int64 opened_age_ms = 6;
   // How long ago the client was last connected; 0 if it still is.
   int64 idle_ms = 7;
+  // The CA of the member's certificate, which the client has accepted. Empty if it does not come from a secret.
+  string member_ca = 8;
 }
 
 message LastRenewalsRequest {

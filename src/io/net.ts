@@ -81,6 +81,8 @@ export interface StreamSecurity {
    * them, unless the settings said not to verify. Empty: it showed none.
    */
   readonly certificates: readonly Uint8Array[];
+  /** On a server, the `issuer` of the settings with which it has made this handshake. */
+  readonly ownIssuer?: string | undefined;
 }
 
 /** Settings that both sides of a TLS connection have. Texts are PEM; a bundle of CAs is one text. */
@@ -88,6 +90,8 @@ export interface TlsSettings {
   /** This side's certificate, and its key. Both or neither. */
   readonly certificate?: string;
   readonly key?: string;
+  /** Names the CA of `certificate`, for `StreamSecurity.ownIssuer`. */
+  readonly issuer?: string | undefined;
   /**
    * CAs that may have signed the other side's certificate. A client without them trusts those of the system.
    */

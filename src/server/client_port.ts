@@ -116,7 +116,12 @@ export class ClientPort {
     if (this.#record === undefined) return {};
     const [records] = await Promise.all([Promise.all([this.#record(), ...this.fronts.records()]), peer.reloadSecret()]);
     const { derivedCaNames, ignoresSecretFile } = this.#security!;
-    return { cas: [...derivedCaNames], isFileIgnored: ignoresSecretFile, ...secretUseReport(records, ca) };
+    return {
+      cas: [...derivedCaNames],
+      isFileIgnored: ignoresSecretFile,
+      distrustingAddresses: this.#refusals.distrustingAddresses,
+      ...secretUseReport(records, ca, derivedCaNames[0]),
+    };
   }
 
   start(options: ClientServerOptions): void {

@@ -228,6 +228,7 @@ export async function startServer(
           ...new Map(files.map((one) => [JSON.stringify([one.code, one.facts]), one])).values(),
           ...authentication.conditions,
           ...refusals.conditions,
+          ...security.client?.rotationConditions ?? [],
           ...live.conditions,
           ...keyConditions(),
           ...security.client?.publicNameConditions() ?? [],

@@ -5,10 +5,12 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8 } from "../../src/base/bytes.ts";
+import { condition } from "../../src/base/conditions/condition.ts";
 import { obstaclesOf, type Plan } from "../../src/cli/trust/obstacles.ts";
 import { issuingSecret, readRotation, rewrite, rotationText } from "../../src/cli/trust/rotation_file.ts";
-import { obstaclesText } from "../../src/cli/trust/rotation_text.ts";
+import { doneText, obstaclesText } from "../../src/cli/trust/rotation_text.ts";
 import type { MemberSecretUse } from "../../src/client/messages/mod.ts";
+import { findingsOf } from "../../src/cluster/membership/mod.ts";
 import { newSecret, readSecrets, secretText } from "../../src/transport/tls/mod.ts";
 import { runTool } from "./tool.ts";
 
@@ -78,6 +80,7 @@ function open(ca: string, more: Partial<Client> = {}): Client {
     address: "10.0.0.1",
     ca,
     held_cas: [],
+    member_ca: "b",
     open_count: 1,
     opened_age_ms: 50n,
     idle_ms: 0n,
@@ -91,7 +94,7 @@ function closed(ca: string, ageMs: bigint, more: Partial<Client> = {}): Client {
 
 function find(plan: Plan, reports: Partial<MemberSecretUse>[], unheard_members: string[] = []) {
   const ready = { cas: [...plan.cas], is_file_ignored: false, clients: [], recorded_ms: 100n, is_partial: false };
-  const members = reports.map((report, index) => ({ member: `m${index}`, ...ready, ...report }));
+  const members = reports.map((one, index) => ({ member: `m${index}`, distrusting_addresses: [], ...ready, ...one }));
   return obstaclesOf(plan, { members, unheard_members });
 }
 
@@ -105,6 +108,9 @@ test.each<[string, Plan, Partial<MemberSecretUse>, string[]]>([
   ["has no secret", SWITCH, { cas: [] }, ["OTHER_SECRET"]],
   ["has restarted", REMOVE, { recorded_ms: 99n }, ["RECORD_SHORT"]],
   ["has a silent thread", REMOVE, { is_partial: true }, ["CLIENTS_MISSING"]],
+  ["was refused by a client", REMOVE, { distrusting_addresses: ["10.0.0.1"] }, ["CLIENT_DISTRUSTS"]],
+  ["was refused, before the switch", SWITCH, { distrusting_addresses: ["10.0.0.1"] }, []],
+  ["was refused, in an abandoned rotation", DROP, { distrusting_addresses: ["10.0.0.1"] }, []],
   ["never got the abandoned secret", DROP, { cas: ["a"] }, []],
   ["still signs with the abandoned secret", DROP, { cas: ["b", "a"] }, ["FILE_DIFFERS"]],
   ["has removed the secret to go back to", ABANDON, { cas: ["b"] }, ["FILE_DIFFERS"]],
@@ -118,6 +124,8 @@ test("a member that does not report prevents every step but going back", () => {
 });
 
 const OUTDATED = ["CLIENT_OUTDATED"];
+const UNSEEN = ["CLIENT_TRUST_UNSEEN"];
+const EARLY = { member_ca: "a" };
 
 test.each<[string, Plan, Client[], string[]]>([
   ["has a new certificate", SWITCH, [open("b")], []],
@@ -134,6 +142,14 @@ test.each<[string, Plan, Client[], string[]]>([
   ["runs beside a holder", REMOVE, [closed("a", 60n), open("b", { held_cas: ["b", "a"] })], OUTDATED],
   ["has no certificate, before the switch", SWITCH, [open("")], ["CLIENT_UNVERIFIED"]],
   ["has no certificate, after it", REMOVE, [open("")], []],
+  ["has only a connection from before the switch", REMOVE, [open("b", EARLY)], UNSEEN],
+  ["has a password, and only such a connection", REMOVE, [open("", EARLY)], UNSEEN],
+  ["last came before the switch", REMOVE, [closed("b", 99n, EARLY)], UNSEEN],
+  ["last came long before the switch", REMOVE, [closed("b", 100n, EARLY)], []],
+  ["has also connected since the switch", REMOVE, [open("b", EARLY), closed("b", 10n)], []],
+  ["has done so only at another address", REMOVE, [open("b", EARLY), open("b", { address: "10.0.0.2" })], UNSEEN],
+  ["holds the new secret since before the switch", REMOVE, [open("b", { ...EARLY, held_cas: ["b", "a"] })], []],
+  ["gets the public certificate", REMOVE, [open("", { member_ca: "" })], []],
   ["has a certificate of the abandoned secret", DROP, [open("b")], OUTDATED],
 ])("a client that %s", (_, plan, clients, kinds) => {
   const reports = clients.map((client) => ({ clients: [client] }));
@@ -144,5 +160,44 @@ test("a client of several members is named once, and cannot control the terminal
   const clients = [open("a", { name: "evil\x1b" })];
   expect(obstaclesText(find(REMOVE, [{ clients }, { clients }]), REMOVE.cas, false)).toBe(
     "- client evil\\x1b at 10.0.0.1 (connected to m0, m1) has an outdated certificate\n",
+  );
+});
+
+test("a refusal counts although another client at its address connects, and whatever --recent is", () => {
+  const report = { clients: [open("b")], distrusting_addresses: ["10.0.0.1"] };
+  expect(obstaclesText(find({ ...REMOVE, recentMs: 0 }, [report, report]), REMOVE.cas, false)).toBe(
+    "- a client at 10.0.0.1 (known there: app) has refused the certificate of m0, m1 in the last 10 minutes\n",
+  );
+});
+
+test("the last step says to replace ca.crt, and so does cert issue", async () => {
+  expect(doneText("switched", "none")).toContain("Give each client the new ca.crt");
+  const [path, out] = [join(directory, "issuing"), join(directory, "certs")];
+  const issue = (text: string, ...args: string[]) => {
+    writeFileSync(path, text, { mode: 0o600 });
+    const flags = ["--secret-file", path, "--out", out, "--generation=0"];
+    return runTool(["cert", "issue", ...args, ...flags], { program: "keelson" });
+  };
+  await issue(`${A}\n${B} # rotation: new\n`, "ann");
+  expect((await issue(B, "bob")).error).toContain("If the secret was rotated, pass --force to update it");
+  await issue(B, "bob", "--force");
+  expect(readFileSync(join(out, "ca.crt"), "utf8").match(/BEGIN/g)).toHaveLength(1);
+});
+
+test.each<[string, string[], string | undefined]>([
+  ["agree", ["new b a", "new b a"], undefined],
+  ["differ in the signing secret", ["new b a", "new a b"], "b and a (m0), a and b (m1)"],
+  ["have not all removed a secret", ["new", "new", "new b a"], "one secret (m0, m1), b and a (m2)"],
+  ["include an older release", ["old", "new b a"], undefined],
+])("status compares the CAs of members that %s", (_, lines, groups) => {
+  const members = lines.map((line, index) => {
+    const [keelsonVersion, ...cas] = line.split(" ");
+    const numbers = { leader: 1n, commitIndex: 1, appliedIndex: 1, dataSize: 0, quotaSize: 0, tookMs: 0 };
+    const conditions = cas.length === 0 ? [] : [condition("SECRET_ROTATING", { cas })];
+    const response = { ...numbers, version: "3.7.0", keelsonVersion };
+    return { id: BigInt(index + 1), name: `m${index}`, isLearner: false, problem: "", response, conditions };
+  });
+  expect(findingsOf({ members }).find(({ code }) => code === "SECRETS_DIFFER")?.text).toBe(
+    groups && `the members differ in their secrets: ${groups}`,
   );
 });

@@ -277,6 +277,7 @@ export const MEMBER_ROWS = {
     "cannot load its changed --secret-file, so it keeps its previous secrets, and could not start again",
     "restore the file, for example from another member; its log names the fault",
   ],
+  SECRET_ROTATING: ["fine", "has several secrets, with the CAs {cas}; the first one signs"],
   SECRET_FILE_UNRELATED: [
     "warning",
     "ignores its changed --secret-file, which has none of the secrets in use",
@@ -592,6 +593,11 @@ export const OBSERVED_ROWS = {
     "warning",
     "the members differ in what guests may read",
     "start all members with the same --auth-guest-role",
+  ],
+  SECRETS_DIFFER: [
+    "warning",
+    "the members differ in their secrets: {groups}",
+    "copy the newest secret file to every member; `keelson secret rotate --dry-run` names those that lack it. A member accepts a removed secret until then",
   ],
   VERSIONS_DIFFER: ["warning", "differ: {versions}", "upgrade all members to the same version"],
   MIGRATING: [

@@ -12,6 +12,9 @@ import { issuingSecret } from "./rotation_file.ts";
 /** RFC 5280's limit for a common name. */
 const NAME_LENGTH_MAX = 64;
 const LIFETIME_MS_MIN = 1000;
+const OTHER_CAS =
+  "has other CAs than the secret file. If the secret was rotated, pass --force to update it, and give " +
+  "the new one to every client. If it is of another cluster, pass another --out.";
 
 export async function printCa(invocation: Invocation): Promise<void> {
   const realm = invocation.flags.boolean("peer") ? "peer" : "client";
@@ -48,7 +51,9 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
     const files = hasSameCas(ca) ? [key, certificate] : [key, certificate, ca];
     const existing = files.filter(({ path }) => lstatSync(path, { throwIfNoEntry: false }) !== undefined);
     if (existing.length > 0 && !flags.boolean("force")) {
-      throw new Error(`not replacing ${existing.map(({ path }) => path).join(", ")}: pass --force, or another --out`);
+      const advice = existing.includes(ca) ? `\n${ca.path} ${OTHER_CAS}` : "";
+      const paths = existing.map(({ path }) => path).join(", ");
+      throw new Error(`not replacing ${paths}: pass --force, or another --out${advice}`);
     }
     replaceAll(files);
   } catch (error) {

@@ -32,12 +32,21 @@ export interface Client {
   readonly members: readonly string[];
 }
 
+/** A client refuses a member before it shows its own certificate, so only its address is certain. */
+export interface Distrust {
+  readonly address: string;
+  /** The names of the clients that have connected from this address. */
+  readonly names: readonly string[];
+  readonly members: readonly string[];
+}
+
 /** The JSON output has these fields. */
 export type Obstacle =
   | { readonly kind: "FILE_DIFFERS" | "OTHER_SECRET"; readonly member: string; readonly cas: readonly string[] }
   | { readonly kind: "FILE_IGNORED" | "MEMBER_UNHEARD" | "CLIENTS_MISSING"; readonly member: string }
   | { readonly kind: "RECORD_SHORT"; readonly member: string; readonly recordedMs: number }
-  | { readonly kind: "CLIENT_OUTDATED" | "CLIENT_UNVERIFIED" } & Client;
+  | { readonly kind: "CLIENT_OUTDATED" | "CLIENT_UNVERIFIED" | "CLIENT_TRUST_UNSEEN" } & Client
+  | { readonly kind: "CLIENT_DISTRUSTS" } & Distrust;
 
 type Sighting = MemberSecretUse["clients"][number] & { readonly member: string };
 
@@ -52,6 +61,7 @@ export function obstaclesOf(plan: Plan, { members, unheard_members }: SecretUseR
     ...ofMembers,
     ...members.flatMap((member) => recordObstacles(plan, member)),
     ...clientObstacles(plan, members),
+    ...needsTrust(plan) ? distrustObstacles(members) : [],
   ];
 }
 
@@ -79,27 +89,55 @@ function clientObstacles(plan: Plan, members: readonly MemberSecretUse[]): Obsta
     ({ name, address, ca, held_cas }) => JSON.stringify([name, address, ca === "", held_cas.length > 0]),
   );
   return [...byClient.values()].flatMap((all) => {
-    const readyAgeMs = Math.min(...all.filter((one) => isReady(plan, one)).map((one) => Number(one.opened_age_ms)));
-    const unready = all.filter((one) =>
-      !isReady(plan, one) &&
-      (one.open_count > 0 || (one.idle_ms < plan.recentMs && one.opened_age_ms <= readyAgeMs))
+    const renewedAgeMs = Math.min(...all.filter((one) => isRenewed(plan, one)).map((one) => Number(one.opened_age_ms)));
+    const recent = all.filter((one) => one.open_count > 0 || one.idle_ms < plan.recentMs);
+    const outdated = recent.filter((one) =>
+      !isRenewed(plan, one) && (one.open_count > 0 || one.opened_age_ms <= renewedAgeMs)
     );
-    return unready.length === 0 ? [] : [clientObstacle(unready)];
+    if (outdated.length > 0) return [clientObstacle(all[0].ca ? "CLIENT_OUTDATED" : "CLIENT_UNVERIFIED", outdated)];
+    if (!needsTrust(plan) || all.some((one) => showsTrust(plan, one))) return [];
+    // A client that gets the members' public certificate needs no CA of a secret.
+    const unseen = recent.filter(({ member_ca }) => member_ca !== "");
+    return unseen.length === 0 ? [] : [clientObstacle("CLIENT_TRUST_UNSEEN", unseen)];
   }).sort((a, b) => a.name.localeCompare(b.name, "en") || a.address.localeCompare(b.address, "en"));
 }
 
-/**
- * A handshake does not show which CAs the client trusts. A certificate of the new CA stands for that, because
- * `cert issue` writes it together with both CAs.
- */
-function isReady({ step, signingCa }: Plan, { ca, held_cas }: Sighting): boolean {
+/** Returns whether the client's own certificate, or its copy of the file, allows the step. */
+function isRenewed({ step, signingCa }: Plan, { ca, held_cas }: Sighting): boolean {
   return ca === signingCa || (step === "switch" ? held_cas.includes(signingCa) : ca === "");
 }
 
-function clientObstacle(sightings: readonly Sighting[]): Obstacle & Client {
+/**
+ * Clients can show that they trust the new CA only once the members sign with it, and must do so while `--back` still
+ * works. An abandoned rotation returns to the CA that they have trusted all along.
+ */
+function needsTrust({ step, isAbandoned }: Plan): boolean {
+  return step === "remove" && !isAbandoned;
+}
+
+/**
+ * A client's own certificate shows nothing here: kube-apiserver reads a new one without its new ca.crt. Only a holder
+ * of the secret file derives both from the same contents.
+ */
+function showsTrust({ signingCa }: Plan, { member_ca, held_cas }: Sighting): boolean {
+  return member_ca === signingCa || held_cas.includes(signingCa);
+}
+
+function distrustObstacles(members: readonly MemberSecretUse[]): Obstacle[] {
+  const named = members.flatMap(({ clients }) => clients).filter(({ name, held_cas }) => name && held_cas.length === 0);
+  const byAddress = Map.groupBy(named, ({ address }) => address);
+  return [...new Set(members.flatMap((one) => one.distrusting_addresses))].sort().map((address) => ({
+    kind: "CLIENT_DISTRUSTS",
+    address,
+    names: [...new Set(byAddress.get(address)?.map(({ name }) => name))].sort(),
+    members: members.filter((one) => one.distrusting_addresses.includes(address)).map(({ member }) => member),
+  }));
+}
+
+function clientObstacle(kind: Extract<Obstacle, Client>["kind"], sightings: readonly Sighting[]): Obstacle & Client {
   const [{ name, address, ca, held_cas }] = sightings;
   return {
-    kind: ca === "" ? "CLIENT_UNVERIFIED" : "CLIENT_OUTDATED",
+    kind,
     name,
     address,
     ca: ca || null,

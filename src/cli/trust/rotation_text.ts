@@ -3,6 +3,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { keyText } from "../../base/text/key_text.ts";
+import { caFingerprintOf } from "../../transport/tls/mod.ts";
 import type { Client, Obstacle, Step } from "./obstacles.ts";
 import type { Stage } from "./rotation_file.ts";
 
@@ -41,7 +42,8 @@ export function doneText(from: Stage, to: Stage): string {
     ],
     switched: [
       COPY,
-      "Check that `keelson status` reports no refused certificate. Until step 3, --back undoes this.",
+      "Restart or reconnect each client, one instance at a time, so that it shows that it trusts the new CA.\n" +
+      "     --dry-run names those that have not. If one fails, --back undoes this step.",
       AGAIN,
     ],
     abandoned: [COPY, "Issue another certificate to each client that got one during the rotation.", AGAIN],
@@ -49,6 +51,8 @@ export function doneText(from: Stage, to: Stage): string {
       `${COPY} A member accepts the removed secret until then.`,
       "Check that all members have it: `keelson secret rotate --dry-run`.",
       "Replace the copy that you keep for emergencies.",
+      "Give each client the new ca.crt (`keelson cert ca > ca.crt`), and restart it. After a leak this is required:\n" +
+      "     until then, a holder of the removed secret can pose as the cluster to that client.",
     ],
   }[to];
   const next = actions.map((action, index) => `  ${index + 1}. ${action}\n`).join("");
@@ -67,6 +71,11 @@ const REMEDIES: Readonly<Record<Obstacle["kind"], string>> = {
     "  If one is gone for good, pass a --recent that excludes it. To lock them out, pass --force.",
   CLIENT_UNVERIFIED: "Members cannot see which CAs these trust. Restart each with the ca.crt of `keelson cert ca`, " +
     "and pass --clients-have-ca.",
+  CLIENT_TRUST_UNSEEN: "Restart or reconnect each, one instance at a time. If it then fails, it lacks the ca.crt of " +
+    "`keelson cert ca`.\n  If one is gone for good, pass a --recent that excludes it. To proceed anyway, pass --force.",
+  CLIENT_DISTRUSTS:
+    "Restart each with the ca.crt of `keelson cert ca`, and wait until its last refusal is 10 minutes " +
+    "old.\n  If it is no client of yours, pass --force.",
 };
 
 /** Lists obstacles by kind. `cas` are those of the file. */
@@ -97,6 +106,11 @@ function obstacleText(one: Obstacle, cas: readonly string[]): string {
       return `${clientText(one)} has an outdated ${one.hasSecretFile ? "copy of the secret file" : "certificate"}`;
     case "CLIENT_UNVERIFIED":
       return `${clientText(one)} has no certificate from the secret`;
+    case "CLIENT_TRUST_UNSEEN":
+      return `${clientText(one)} has not connected since the new secret signs, so it may not trust the new CA`;
+    case "CLIENT_DISTRUSTS":
+      return `a client at ${harmless(one.address)}${namesText(one.names)} has refused the certificate of ` +
+        `${one.members.map(harmless).join(", ")} in the last 10 minutes`;
   }
 }
 
@@ -106,9 +120,12 @@ function clientText({ name, address, isConnected, idleMs, members }: Client): st
   return `${name === "" ? "a client" : `client ${harmless(name)}`} at ${harmless(address)} (${when})`;
 }
 
-/** A CA's name ends with its fingerprint. */
+function namesText(names: readonly string[]): string {
+  return names.length === 0 ? "" : ` (known there: ${names.slice(0, SHOWN_MAX).map(harmless).join(", ")})`;
+}
+
 function casText(cas: readonly string[]): string {
-  return `[${cas.map((ca) => harmless(ca.split(" ").at(-1)!)).join(", ")}]`;
+  return `[${cas.map((ca) => harmless(caFingerprintOf(ca))).join(", ")}]`;
 }
 
 function ageText(ms: number): string {

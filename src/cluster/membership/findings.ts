@@ -74,6 +74,7 @@ function allFindingsOf(cluster: ClusterHealth): Finding[] {
     ),
     ...strays.flatMap((stray) => about(stray.endpoint, [members.length > 0 ? ofStray(stray) : ofUnlisted(stray)])),
     ...ofPublicKeys(members),
+    ...about("cluster", [ofSecrets(members)]),
     ...about("revocations", [find(members.flatMap(judged), "REVOCATIONS_UNENFORCED")]),
     ...about("backup", [ofBackup(members)]),
     ...about("namespaces", [...ofNamespaces(members), ...tenantConditions]),
@@ -103,6 +104,19 @@ function ofPublicKeys(members: readonly MemberHealth[]): Finding[] {
     ...responding.flatMap((member, i) => about(nameOf(member), [found[i]])),
     ...about("cluster", [conditionOf("PUBLIC_KEYS_DIFFER")]),
   ];
+}
+
+/**
+ * Compares the members' CAs. A member with one secret names none, since it must share that with its peers. Nor does an
+ * older release, so only members of a release that has named some are compared.
+ */
+function ofSecrets(members: readonly MemberHealth[]): Condition | false {
+  const casOf = ({ conditions }: MemberHealth) => find(conditions, "SECRET_ROTATING")?.facts.cas;
+  const releases = new Set(members.filter(casOf).map(({ response }) => response?.keelsonVersion));
+  const compared = members.filter(({ response }) => response !== undefined && releases.has(response.keelsonVersion));
+  const byCas = Map.groupBy(compared, (member) => [casOf(member) ?? "one secret"].flat().join(" and "));
+  const groups = [...byCas].map(([cas, all]) => `${cas} (${all.map(nameOf).join(", ")})`);
+  return groups.length > 1 && condition("SECRETS_DIFFER", { groups });
 }
 
 /** Returns the condition of an endpoint that is not a member, when the cluster's member list is known. */

@@ -33,12 +33,15 @@ interface Identity {
   readonly address: string;
   readonly ca: string;
   readonly heldCas: readonly string[];
+  readonly memberCa: string;
 }
 
 interface Entry {
   readonly identity: Identity;
   /** The latest connection while it is open, and then its user. */
   latest: BudgetShare | { readonly user: string | undefined };
+  /** The certificate of the latest connection. */
+  certificate?: Uint8Array | undefined;
   openCount: number;
   openedMs: number;
   closedMs: number;
@@ -59,12 +62,14 @@ export class RecentClients {
 
   readonly observe: ConnectionObserver = (share, { remoteAddress, security }) => {
     if (security === undefined) return undefined;
-    const identity = identityOf(remoteHost(remoteAddress), security.certificates[0]);
+    const [certificate] = security.certificates;
+    const identity = { ...identityOf(remoteHost(remoteAddress), certificate), memberCa: security.ownIssuer ?? "" };
     const key = JSON.stringify(identity);
-    const entry = this.#open.get(key) ?? { identity, latest: share, openCount: 0, openedMs: 0, closedMs: 0 };
+    const entry: Entry = this.#open.get(key) ?? { identity, latest: share, openCount: 0, openedMs: 0, closedMs: 0 };
     this.#closed[kindOf(identity)].delete(key);
     this.#open.set(key, entry);
     entry.latest = share;
+    entry.certificate = certificate;
     entry.openCount++;
     entry.openedMs = this.#clock.monotonicMs();
     return () => {
@@ -73,9 +78,11 @@ export class RecentClients {
     };
   };
 
-  list(): ClientRecord {
+  /** Omits the clients that have left and cannot return, because their certificate `isRevoked`. */
+  list(isRevoked: (certificate: Uint8Array) => boolean): ClientRecord {
     const nowMs = this.#clock.monotonicMs();
-    const entries = [this.#open, this.#closed.certified, this.#closed.other].flatMap((map) => [...map.values()]);
+    const entries = [this.#open, this.#closed.certified, this.#closed.other].flatMap((map) => [...map.values()])
+      .filter(({ openCount, certificate }) => openCount > 0 || certificate === undefined || !isRevoked(certificate));
     return {
       clients: entries.map(({ identity, latest, openCount, openedMs, closedMs }) => ({
         ...identity,
@@ -106,7 +113,7 @@ function kindOf({ ca }: Identity): keyof typeof CLOSED_CLIENTS_MAX {
   return ca === "" ? "other" : "certified";
 }
 
-function identityOf(address: string, certificate: Uint8Array | undefined): Identity {
+function identityOf(address: string, certificate: Uint8Array | undefined): Omit<Identity, "memberCa"> {
   const { name = "", ca = "" } = (certificate && attempt(() => summarizeCertificate(certificate))) ?? {};
   if (!isDerivedCaName(ca)) return { name, address, ca: "", heldCas: [] };
   return { name, address, ca, heldCas: attempt(() => heldCasOf(readCertificate(certificate!))) ?? [] };

@@ -60,12 +60,21 @@ export class RecentRefusals {
 
   /** Warns of the clients that are locked out by their own certificate, or by the member's. */
   get conditions(): Condition[] {
-    const nowMs = this.#clock.monotonicMs();
-    const latest = this.list("").filter(({ monotonicMs }) => nowMs - monotonicMs <= REFUSAL_WARNING_MS);
+    const latest = this.#latest();
     return [
       warningOf("CLIENT_CERTIFICATE_REFUSED", latest.filter((one) => !one.isDistrusted && one.certificate)),
       warningOf("CLIENT_DISTRUSTS_MEMBER", latest.filter((one) => one.isDistrusted)),
     ].flatMap((one) => one ?? []);
+  }
+
+  /** The addresses that CLIENT_DISTRUSTS_MEMBER warns of. */
+  get distrustingAddresses(): string[] {
+    return [...new Set(this.#latest().filter((one) => one.isDistrusted).map(({ address }) => address))];
+  }
+
+  #latest(): Refusal[] {
+    const nowMs = this.#clock.monotonicMs();
+    return this.list("").filter(({ monotonicMs }) => nowMs - monotonicMs <= REFUSAL_WARNING_MS);
   }
 
   #isRecent({ monotonicMs }: Refusal): boolean {

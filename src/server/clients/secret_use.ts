@@ -4,7 +4,7 @@ import type { ClientServer } from "../../http/mod.ts";
 import { systemClock } from "../../io/system/mod.ts";
 import type { SecretUseReport } from "../../member/mod.ts";
 import type { Security } from "../../transport/tls/mod.ts";
-import { type ClientRecord, RecentClients } from "./recent_clients.ts";
+import { type ClientRecord, type RecentClient, RecentClients } from "./recent_clients.ts";
 import { shortened } from "./report.ts";
 
 export const LISTED_CLIENTS_MAX = 5000;
@@ -22,21 +22,29 @@ export function watchSecretUse(
   connections.observer = recent.observe;
   return async () => {
     await security.reloadSecret();
-    return recent.list();
+    return recent.list((certificate) => security.isRevoked(certificate));
   };
 }
 
 /**
  * `records` begins with the core thread's, which is as old as the member. The item of a front thread is undefined if
- * that has not responded.
+ * that has not responded. `ca` is that of the request, and `signingCa` the one that signs now.
  */
 export function secretUseReport(
   records: readonly [ClientRecord, ...(ClientRecord | undefined)[]],
   ca: string,
+  signingCa: string,
 ): Pick<SecretUseReport, "clients" | "recordedMs" | "isPartial"> {
   const all = records.flatMap((record) => record?.clients ?? []);
-  const others = all.filter((client) => client.ca !== ca);
-  const listed = [...others, ...all.filter((client) => client.ca === ca)].slice(0, LISTED_CLIENTS_MAX);
+  // A client's connection from before the members signed with `ca` can prevent a step, whatever its own certificate.
+  const { others = [], renewed = [] } = Object.groupBy(
+    all,
+    (client) => client.ca === ca && (client.memberCa === ca || signingCa !== ca) ? "renewed" : "others",
+  );
+  // The connections that show a client's trust must be listed if its earlier ones are.
+  const doubted = new Set(others.map(keyOf));
+  const { proofs = [], rest = [] } = Object.groupBy(renewed, (one) => doubted.has(keyOf(one)) ? "proofs" : "rest");
+  const listed = [...others, ...proofs, ...rest].slice(0, LISTED_CLIENTS_MAX);
   const recordedMs = Math.min(records[0].uptimeMs, ...records.map((record) => record?.forgottenAgeMs ?? Infinity));
   return {
     clients: listed.map((client) => ({
@@ -47,6 +55,10 @@ export function secretUseReport(
       idleMs: BigInt(Math.round(client.idleMs)),
     })),
     recordedMs: BigInt(Math.floor(recordedMs)),
-    isPartial: records.includes(undefined) || others.length > LISTED_CLIENTS_MAX,
+    isPartial: records.includes(undefined) || others.length + proofs.length > LISTED_CLIENTS_MAX,
   };
+}
+
+function keyOf({ name, address }: RecentClient): string {
+  return JSON.stringify([name, address]);
 }

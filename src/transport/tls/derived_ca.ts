@@ -128,3 +128,8 @@ export async function derivedBundle(secrets: readonly Uint8Array[], realm: Realm
   const certificates = secrets.map(async (secret) => (await DerivedCa.of(secret, realm)).certificate());
   return (await Promise.all(certificates)).join("");
 }
+
+/** Returns the fingerprint with which a derived CA's name ends. */
+export function caFingerprintOf(caName: string): string {
+  return caName.slice(caName.lastIndexOf(" ") + 1);
+}

@@ -7,12 +7,12 @@
  */
 
 import type { Certificate } from "./certificate.ts";
-import { caNameOf } from "./derived_ca.ts";
+import { caFingerprintOf, caNameOf } from "./derived_ca.ts";
 
 const DOMAIN = ".ca.keelson.invalid";
 
 export function heldCaHost(caName: string): string {
-  return caName.slice(caName.lastIndexOf(" ") + 1) + DOMAIN;
+  return caFingerprintOf(caName) + DOMAIN;
 }
 
 /** Returns the names of the client CAs that a certificate lists. One from `cert issue` or from 0.11.0 lists none. */

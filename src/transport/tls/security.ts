@@ -1,7 +1,7 @@
 import { attempt } from "../../base/errors/attempt.ts";
 import { reading as naming } from "../../base/errors/reading.ts";
 import { assert } from "../../base/assert.ts";
-import type { Condition } from "../../base/conditions/condition.ts";
+import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { NO_REVOCATIONS, type Revocations } from "../../base/tls/revocations.ts";
 import type { Logger } from "../../io/log.ts";
@@ -28,6 +28,7 @@ import {
 import { CertifiedStreams, type Trust } from "./certified_streams.ts";
 import { ClientCertificates } from "./client_certificates.ts";
 import { type ClientFiles, clientFilesOf } from "./client_files.ts";
+import { caFingerprintOf } from "./derived_ca.ts";
 import { bundleExpiry, type Expiry, pairExpiry } from "./expiry.ts";
 import { hostMismatch } from "./host_names.ts";
 import {
@@ -267,6 +268,19 @@ export class Security {
     if (this.revocations() !== NO_REVOCATIONS) this.#streams.reviewNow();
   }
 
+  /** Returns whether the cluster or the CRL has revoked a client's certificate, which was admitted earlier. */
+  isRevoked(der: Uint8Array): boolean {
+    const revocations = this.revocations();
+    const revoked = this.#revoked?.current ?? NOTHING_REVOKED;
+    try {
+      if (revocations !== NO_REVOCATIONS) checkRevocations(der, readCertificate(der), revocations, this.#userField);
+      if (revoked.size > 0) checkChain([der], { commonNames: [], hostNames: [], revoked });
+      return false;
+    } catch {
+      return true;
+    }
+  }
+
   /** From now on the certificates of other servers must be for `name`, whichever host is called. */
   expectServerName(name: string): void {
     this.#serverName = name;
@@ -306,6 +320,12 @@ export class Security {
   /** Whether the secret file is invalid, or has none of the secrets in use. */
   get ignoresSecretFile(): boolean {
     return this.#derived?.condition !== undefined;
+  }
+
+  /** Names the CAs while there are several, so that `status` can compare those of the members. */
+  get rotationConditions(): Condition[] {
+    const cas = this.derivedCaNames.map(caFingerprintOf);
+    return cas.length > 1 ? [condition("SECRET_ROTATING", { cas })] : [];
   }
 
   /** Loads a changed secret file now, instead of at the next periodic check. */
@@ -489,7 +509,17 @@ export class Security {
       ? undefined
       : (request: ChainRequest) =>
         this.#anchorsOf(caBundle).verify(ignoresHost ? { ...request, host: undefined } : request, Date.now());
-    return { certificate: pair?.certificate, key: pair?.key, caBundle, versionMin, versionMax, ciphers, verify };
+    const issuer = pair === this.#derived?.current.pair ? this.derivedCaNames[0] : undefined;
+    return {
+      certificate: pair?.certificate,
+      key: pair?.key,
+      issuer,
+      caBundle,
+      versionMin,
+      versionMax,
+      ciphers,
+      verify,
+    };
   }
 
   #anchorsOf(bundle: string): TrustAnchors {

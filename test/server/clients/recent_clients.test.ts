@@ -11,6 +11,7 @@ import { DerivedCa } from "../../../src/transport/tls/mod.ts";
 import { certificatesIn } from "../../../src/transport/tls/pem_files.ts";
 
 const CA = await DerivedCa.of(new Uint8Array(32), "client");
+const NONE = (): boolean => false;
 
 async function issue(commonName: string, hosts: string[] = []): Promise<Uint8Array[]> {
   return certificatesIn(
@@ -38,12 +39,12 @@ test("a client is remembered after it has left, once for all the certificates th
   for (let i = 0; i < 2; i++) connect("10.0.0.1", await issue("root", [heldCaHost(CA.name)]))();
   const close = connect("10.0.0.2", [], "ann");
   clock.nowMs = 5;
-  expect(recent.list().clients).toMatchObject([
+  expect(recent.list(NONE).clients).toMatchObject([
     { name: "ann", ca: "", openCount: 1, openedAgeMs: 5, idleMs: 0 },
     { name: "root", address: "10.0.0.1", ca: CA.name, heldCas: [CA.name], openCount: 0, idleMs: 5 },
   ]);
   close();
-  expect(recent.list().clients[1]).toMatchObject({ name: "ann", openCount: 0 });
+  expect(recent.list(NONE).clients[1]).toMatchObject({ name: "ann", openCount: 0 });
 });
 
 test("the record is limited, and says since when it is complete", async () => {
@@ -53,9 +54,9 @@ test("the record is limited, and says since when it is complete", async () => {
     for (let i = 0; i < count; i++, clock.nowMs++) connect(`10.0.${i >> 8}.${i & 255}`, shown)();
   };
   visit(500, []);
-  expect(secretUseReport([recent.list()], "").recordedMs).toBe(500n);
+  expect(secretUseReport([recent.list(NONE)], "", "").recordedMs).toBe(500n);
   visit(1200, certificates);
-  const { clients, recordedMs } = secretUseReport([recent.list()], "");
+  const { clients, recordedMs } = secretUseReport([recent.list(NONE)], "", "");
   expect(clients).toHaveLength(CLOSED_CLIENTS_MAX.certified + CLOSED_CLIENTS_MAX.other);
   expect(recordedMs).toBe(BigInt(CLOSED_CLIENTS_MAX.certified + 1));
 });
@@ -63,15 +64,25 @@ test("the record is limited, and says since when it is complete", async () => {
 test("a full report omits renewed clients first, and says if others are missing", () => {
   const client = { name: "app", address: "10.0.0.1", heldCas: [], openCount: 1, openedAgeMs: 0, idleMs: 0 };
   const recordOf = (ca: string, length: number) => ({
-    clients: Array.from({ length }, () => ({ ...client, ca })),
+    clients: Array.from({ length }, () => ({ ...client, ca, name: ca, memberCa: "old" })),
     forgottenAgeMs: undefined,
     uptimeMs: 1,
   });
   const records = [recordOf("new", LISTED_CLIENTS_MAX + 1), recordOf("old", 1)] as const;
-  const { clients = [], isPartial } = secretUseReport(records, "new");
+  const { clients = [], isPartial } = secretUseReport(records, "new", "old");
   expect([clients.length, clients[0].ca, isPartial]).toEqual([LISTED_CLIENTS_MAX, "old", false]);
-  expect(secretUseReport(records, "old").isPartial).toBe(true);
-  expect(secretUseReport([recordOf("new", 1), undefined], "new").isPartial).toBe(true);
+  expect(secretUseReport(records, "old", "old").isPartial).toBe(true);
+  expect(secretUseReport([recordOf("new", 1), undefined], "new", "old").isPartial).toBe(true);
+});
+
+test("after the switch, a full report keeps a client's earlier and later connections", () => {
+  const client = { address: "10.0.0.1", ca: "new", heldCas: [], openCount: 1, openedAgeMs: 0, idleMs: 0 };
+  const clients = [
+    ...Array.from({ length: LISTED_CLIENTS_MAX }, () => ({ ...client, name: "other", memberCa: "new" })),
+    ...["new", "old"].map((memberCa) => ({ ...client, name: "app", memberCa })),
+  ];
+  const report = secretUseReport([{ clients, forgottenAgeMs: undefined, uptimeMs: 1 }], "new", "new");
+  expect([report.clients!.filter(({ name }) => name === "app").length, report.isPartial]).toEqual([2, false]);
 });
 
 test("a refusal is a warning for a while, if a certificate is its cause", () => {
@@ -84,6 +95,7 @@ test("a refusal is a warning for a while, if a certificate is its cause", () => 
     ["CLIENT_CERTIFICATE_REFUSED", ["evil\\x0a at 10.0.0.2"]],
     ["CLIENT_DISTRUSTS_MEMBER", ["10.0.0.3"]],
   ]);
+  expect(refusals.distrustingAddresses).toEqual(["10.0.0.3"]);
   nowMs += REFUSAL_WARNING_MS + 1;
-  expect(refusals.conditions).toEqual([]);
+  expect([refusals.conditions, refusals.distrustingAddresses]).toEqual([[], []]);
 });

@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { connect } from "node:tls";
+import { connect, type ConnectionOptions } from "node:tls";
 import type { Obstacle } from "../../../src/cli/trust/obstacles.ts";
 import { newSecret } from "../../../src/transport/tls/mod.ts";
 import { freePorts } from "../../harness/free_ports.ts";
@@ -21,6 +21,10 @@ interface Report {
 /** A member may be slow to respond, or to notice that a client has left. */
 function isTransient(one: Obstacle): boolean {
   return one.kind === "MEMBER_UNHEARD" || one.kind === "CLIENTS_MISSING" || ("name" in one && one.isConnected);
+}
+
+function subjectOf(one: Obstacle): string {
+  return "name" in one ? one.name : "member" in one ? one.member : one.address;
 }
 
 test("a rotation waits for every member and for a client that has left, and can be abandoned", async () => {
@@ -42,9 +46,9 @@ test("a rotation waits for every member and for a client that has left, and can 
     execute(process.execPath, [MAIN, ...line.split(" ")], { environment, timeoutMs: 120_000 });
   const issue = (out: string) => ctl(`cert issue cron --force --out ${path(out)}`);
   /** Connects to the second member, and returns once it has responded or refused. */
-  const visit = async (out: string): Promise<void> => {
+  const visit = async (out: string, trust: ConnectionOptions = { rejectUnauthorized: false }): Promise<void> => {
     const [cert, key] = ["crt", "key"].map((end) => readFileSync(path(`${out}/cron.${end}`)));
-    const socket = connect({ cert, key, rejectUnauthorized: false, host: "127.0.0.1", port: ports[1] });
+    const socket = connect({ cert, key, ...trust, host: "127.0.0.1", port: ports[1] });
     socket.on("error", () => {}).resume().write(
       "GET /version HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n",
     );
@@ -55,7 +59,7 @@ test("a rotation waits for every member and for a client that has left, and can 
     for (;;) {
       const report: Report = JSON.parse((await ctl(`secret rotate -w json ${flags}`)).stdout);
       if (report.obstacles.some(isTransient)) continue;
-      return [report.stage, ...report.obstacles.map((one) => `${one.kind} ${"name" in one ? one.name : one.member}`)];
+      return [report.stage, ...report.obstacles.map((one) => `${one.kind} ${subjectOf(one)}`)];
     }
   };
   const members = [0, 1].map((index) => {
@@ -86,12 +90,24 @@ test("a rotation waits for every member and for a client that has left, and can 
     expect(await rotate("--dry-run")).toEqual(["added", ...SHORT]);
     expect(await rotate("--force")).toEqual(["switched"]);
     copyTo("m0", "m1");
+    expect(await rotate("--dry-run")).toEqual(["switched", ...SHORT, "CLIENT_TRUST_UNSEEN cron"]);
+    // This client finishes the handshake before it refuses the member.
+    await visit("new", { ca: readFileSync(path("old/ca.crt")) });
+    expect(await rotate("--dry-run")).toContain("CLIENT_TRUST_UNSEEN cron");
+    await visit("new", { ca: readFileSync(path("new/ca.crt")) });
+    expect(await rotate("--dry-run")).toEqual(["switched", ...SHORT]);
+    expect((await ctl("status")).stdout).not.toContain("differ in their secrets");
 
     expect(await rotate("--back")).toEqual(["abandoned"]);
     copyTo("m0", "m1");
     expect(await rotate("--dry-run")).toEqual(["abandoned", ...SHORT, "CLIENT_OUTDATED cron"]);
+    expect((await ctl(`cert revoke --file ${path("new/cron.crt")}`)).code).toBe(0);
+    await until(async () => !(await rotate("--dry-run")).includes("CLIENT_OUTDATED cron"), "the client is omitted");
     expect(await rotate("--force")).toEqual(["none"]);
-    copyTo("m0", "m1");
+    copyTo("m0");
+    const differing = /differ in their secrets: .*\w+ and \w+ \(m1\)/;
+    await until(async () => differing.test((await ctl("status")).stdout), "status names the member");
+    copyTo("m1");
     expect(await rotate("--dry-run")).toEqual(["none"]);
 
     for (const [flags, stage] of [["--start", "added"], ["--force", "switched"], ["--force", "none"]]) {

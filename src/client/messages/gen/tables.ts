@@ -1023,6 +1023,7 @@ export const MemberSecretUse = /* @__PURE__ */ schema("MemberSecretUse", () => (
   clients: repeated(message(4, () => RecentClient)),
   recorded_ms: int64(5),
   is_partial: bool(6),
+  distrusting_addresses: repeated(string(7)),
 }));
 export type MemberSecretUse = Of<typeof MemberSecretUse>;
 
@@ -1034,6 +1035,7 @@ export const RecentClient = /* @__PURE__ */ schema("RecentClient", () => ({
   open_count: uint32(5),
   opened_age_ms: int64(6),
   idle_ms: int64(7),
+  member_ca: string(8),
 }));
 export type RecentClient = Of<typeof RecentClient>;
 

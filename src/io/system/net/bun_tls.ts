@@ -217,7 +217,7 @@ class ServerHandshake implements SocketOwner {
     this.#onRead = undefined;
     const serverName = socket.getServername() ?? "";
     if (!isComplete) return this.#refuse(serverName, tlsErrorOf(error, socket));
-    const security = securityOf(socket, serverName);
+    const security = securityOf(socket, serverName, settings.issuer);
     if (this.#tls.requiresCertificate || security.certificates.length > 0) {
       const failure = security.certificates.length === 0
         ? missingCertificate(socket)
@@ -424,10 +424,10 @@ function secureHandler({ onHandshake, onKey, onAlert }: SecureEvents): Bun.Socke
   };
 }
 
-function securityOf(socket: Socket, serverName: string): StreamSecurity {
+function securityOf(socket: Socket, serverName: string, ownIssuer?: string): StreamSecurity {
   const own = (socket.getPeerCertificate as (isAlone: boolean) => ShownCertificate | undefined)(false);
   const session = own?.raw && (socket.getSession as () => Uint8Array | undefined)();
-  return { protocol: socket.alpnProtocol || "", serverName, certificates: shownChain(own, session) };
+  return { protocol: socket.alpnProtocol || "", serverName, certificates: shownChain(own, session), ownIssuer };
 }
 
 /**

@@ -43,7 +43,15 @@ export function createTlsServer(acceptor: StreamAcceptor, tls: TlsServer): Serve
     pauseOnConnect: true,
     noDelay: true,
   });
-  server.on("connection", (socket: Socket) => void takeConnection(socket, acceptor));
+  // The settings may change during a handshake, so each connection's issuer is noted at its start.
+  const issuers = new Map<string, string | undefined>();
+  const addressOf = (socket: Socket): string => formatAddress(socket.remoteAddress, socket.remotePort);
+  server.on("connection", (socket: Socket) => {
+    const address = addressOf(socket);
+    issuers.set(address, settings.issuer);
+    socket.once("close", () => issuers.delete(address));
+    void takeConnection(socket, acceptor);
+  });
   // The settings are polled, because a handshake has already begun with the old ones when "connection" is emitted.
   const refresh = systemClock.every(TLS_REFRESH_MS, () => {
     const newest = tls.settings();
@@ -52,18 +60,20 @@ export function createTlsServer(acceptor: StreamAcceptor, tls: TlsServer): Serve
     server.setSecureContext(optionsOf(settings));
   });
   server.on("close", () => refresh.cancel());
-  server.on("secureConnection", (socket: TLSSocket) => void admit(socket, acceptor, tls));
+  server.on(
+    "secureConnection",
+    (socket: TLSSocket) => void admit(socket, acceptor, tls, issuers.get(addressOf(socket))),
+  );
   server.on("tlsClientError", (error: Error, socket: TLSSocket) => {
-    const address = formatAddress(socket.remoteAddress, socket.remotePort);
-    tls.refused(address, "", tlsErrorOf(error, shownChain(socket.getPeerCertificate(true))[0]));
+    tls.refused(addressOf(socket), "", tlsErrorOf(error, shownChain(socket.getPeerCertificate(true))[0]));
     socket.destroy();
   });
   return server;
 }
 
-async function admit(socket: TLSSocket, acceptor: StreamAcceptor, tls: TlsServer): Promise<void> {
+async function admit(socket: TLSSocket, acceptor: StreamAcceptor, tls: TlsServer, ownIssuer?: string): Promise<void> {
   const serverName = (socket as { servername?: string | false }).servername || "";
-  const security = securityOf(socket, serverName);
+  const security = { ...securityOf(socket, serverName), ownIssuer };
   const stream = new SocketStream(socket, security);
   try {
     if (tls.requiresCertificate && security.certificates.length === 0) {
