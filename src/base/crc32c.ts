@@ -42,7 +42,7 @@ export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: num
 export type Crc32cAccelerator = (bytes: Uint8Array, crc: number) => number;
 
 /** A call into native code takes about 300 ns, so the tables are faster for fewer bytes than this. */
-const ACCELERATED_SIZE_MIN = 1024;
+export const ACCELERATED_SIZE_MIN = 1024;
 
 let accelerator: Crc32cAccelerator | undefined;
 

@@ -1,11 +1,11 @@
 /** Stages on the caller's thread. Memory that its user has given away is overwritten, so a late use of it shows. */
 
 import { Buffer } from "node:buffer";
-import type { File } from "../../src/io/disk.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
 import {
   Bell,
   bellEnds,
+  NO_FILE,
   SharedStream,
   sharedStreamEnds,
   splice,
@@ -31,7 +31,8 @@ export function simulatedStage({ later, isRunning = () => true, onJob }: Simulat
   const copies = new WeakMap<StageMemory, Uint8Array>();
   return {
     takes: isRunning,
-    run(job, input, memory, file: File) {
+    run(job, input, memory, given) {
+      const file = given ?? NO_FILE;
       const own = memory.bytes;
       const sent = structuredClone(input);
       if (!copies.has(memory)) copies.set(memory, new Uint8Array(own.length));

@@ -42,6 +42,7 @@ const MEMBERS: Minimums = {
   "stages: streams": 100,
   "stages: append to the WAL": 100,
   "stages: write pages of the database": 100,
+  "stages: sum a batch of a hash": 100,
   // The network.
   "faults: connections broken": 30,
   "faults: connections held up": 30,

@@ -76,6 +76,10 @@ const LIMITS: Readonly<Record<string, number>> = {
   WAL_BUFFER_SIZE: 16 * 1024,
   BOLT_WRITE_SIZE: 128 * 1024,
   STAGED_PAGES_SIZE_MIN: 0,
+  STAGED_HASH_SIZE_MIN: 0,
+  STAGED_BATCH_SIZE_MIN: 100,
+  // Some steps of a hash overflow their batch.
+  CHECKSUM_MEMORY_SIZE: 320,
 };
 
 const NAMES = Object.keys(LIMITS);

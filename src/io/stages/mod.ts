@@ -8,9 +8,10 @@
  *    unread bytes of a stream's ring are the reader's.
  * 3. No thread blocks. A stage that stalls looks like a stalled disk or link.
  *
- * Read: stage; bell, shared_stream, splice.
+ * Read: stage, checksum_batches; bell, shared_stream, splice.
  */
 export { Bell, type BellEnd, bellEnds } from "./bell.ts";
+export { CHECKSUM_JOB, ChecksumBatches } from "./checksum_batches.ts";
 export { SharedStream, type SharedStreamEnd, sharedStreamEnds } from "./shared_stream.ts";
 export { splice } from "./splice.ts";
-export { type JobContext, type JobFile, type Stage, type StageJob, StageMemory } from "./stage.ts";
+export { type JobContext, type JobFile, NO_FILE, type Stage, type StageJob, StageMemory } from "./stage.ts";

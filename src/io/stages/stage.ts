@@ -4,6 +4,13 @@ import type { File } from "../disk.ts";
 /** What a job may do with the file that it was given. */
 export type JobFile = Pick<File, "write" | "writeDurable">;
 
+/** The file of a job that was given none. */
+export const NO_FILE: JobFile = { write: refuseWrite, writeDurable: refuseWrite };
+
+function refuseWrite(): never {
+  throw new Error("a job that has no file cannot write");
+}
+
 /** What a job works on. It must keep neither after its end. */
 export interface JobContext {
   readonly bytes: Uint8Array;
@@ -49,13 +56,13 @@ export class StageMemory {
 
 export interface Stage {
   /**
-   * Whether a job with this file can begin now. The first call starts the thread, and until that runs, callers do the
+   * Whether a job, with `file` if it needs one, can begin now. The first call starts the thread, and until that runs, callers do the
    * work themselves.
    */
-  takes(file: File): boolean;
+  takes(file?: File): boolean;
   /**
    * Runs a job on the stage's thread, in order with the other operations of `file`. Rejects with the job's DiskError.
    * Any other exception ends the process. The thread keeps `memory` for later jobs, so a caller allocates it only once.
    */
-  run<Input, Output>(job: StageJob<Input, Output>, input: Input, memory: StageMemory, file: File): Promise<Output>;
+  run<Input, Output>(job: StageJob<Input, Output>, input: Input, memory: StageMemory, file?: File): Promise<Output>;
 }

@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
+import { ChecksumBatches } from "../../io/stages/mod.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 import { Keyspace } from "../../state/keyspace/mod.ts";
 import { Membership } from "../../cluster/membership/mod.ts";
@@ -58,6 +59,8 @@ export interface Common extends OpenedState, LoopUpcalls {
   readonly timeoutMs: number;
   /** Three election timeouts: for how long a slow disk is given the chance to recover before a member acts. */
   readonly diskPatienceTicks: number;
+  /** Leaves the rows of a hash to the database thread. It is undefined if the member has none. */
+  readonly checksumBatches: ChecksumBatches | undefined;
   readonly impairments: Impairments;
   readonly replica: Replica;
   readonly ids: RequestIds;
@@ -87,6 +90,7 @@ export function assembleCommon(opened: OpenedState, upcalls: LoopUpcalls): Commo
     nowMs,
     timeoutMs,
     diskPatienceTicks: 3 * options.electionTicks,
+    checksumBatches: options.databaseStage && new ChecksumBatches(options.databaseStage),
     impairments: new Impairments(),
     replica,
     ids,

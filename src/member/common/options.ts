@@ -217,7 +217,7 @@ export interface MemberOptions extends AccessOptions {
   readonly logStage?: Stage;
   /** Prepares the store's next slab on another thread. It never rejects. Default: slabs are not prepared. */
   readonly prefault?: (slab: Uint8Array) => Promise<void>;
-  /** The thread that checksums and writes the pages of large checkpoints. Default: the member's own thread does. */
+  /** The thread that writes the pages of large checkpoints, and sums large hashes. Default: the member's own thread does. */
   readonly databaseStage?: Stage;
   /** Bytes that the process's other threads may take. They come out of the value cache. Default: 0. */
   readonly threadsSize?: () => number;

@@ -2,6 +2,9 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { HashKind, KeyValueHash, Store } from "../../state/mvcc/mod.ts";
 import type { Common } from "../common/mod.ts";
 
+/** A smaller store is hashed in some milliseconds, which is no reason to start a thread. */
+const STAGED_HASH_SIZE_MIN = 16 << 20;
+
 /** Why there is no hash at a revision. "unreadable": a value on this member's disk is damaged. */
 export type KvHashError = "compacted" | "future_revision" | "unreadable";
 /** Receives the hash and the store's revision at the time of the call, or an error. */
@@ -9,7 +12,7 @@ export type KvHashSettle = (hash: KeyValueHash | undefined, revision: number, er
 
 /** Hashes the revisions up to `upTo` in the background. If `upTo` is 0 or less, it hashes all. */
 export function hashStore(
-  { statistics, runJob, nowMs }: Common,
+  { statistics, runJob, nowMs, checksumBatches }: Common,
   store: Store,
   kind: HashKind,
   upTo: number,
@@ -22,10 +25,11 @@ export function hashStore(
   const job = store[kind](upTo);
   if (job === "compacted") return settle(undefined, revision, "compacted");
   if (job === "future") return settle(undefined, revision, "future_revision");
+  const batches = store.storedSize >= STAGED_HASH_SIZE_MIN ? checksumBatches : undefined;
   const startMs = nowMs();
   runJob({
     step: () => {
-      const state = job.step(JOB_STEP_BUDGET);
+      const state = job.step(JOB_STEP_BUDGET, batches);
       if (state === "running" && !isCancelled()) return job.wait ?? state;
       job.close();
       if (state === "done") statistics.hashKvSeconds.observe((nowMs() - startMs) / 1000);

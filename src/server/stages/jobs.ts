@@ -1,14 +1,14 @@
 /** Runs the jobs on a stage's thread. */
 
 import { DiskError } from "../../io/disk.ts";
-import type { StageJob } from "../../io/stages/mod.ts";
+import { CHECKSUM_JOB, NO_FILE, type StageJob } from "../../io/stages/mod.ts";
 import { borrowFile } from "../../io/system/mod.ts";
 import { BOLT_PAGES_JOB } from "../../storage/bolt/mod.ts";
 import { WAL_APPEND_JOB } from "../../storage/wal/mod.ts";
 import { sentError } from "./errors.ts";
 import type { JobOrder, JobReport } from "./messages.ts";
 
-const JOBS: readonly StageJob<never, unknown>[] = [WAL_APPEND_JOB, BOLT_PAGES_JOB];
+const JOBS: readonly StageJob<never, unknown>[] = [WAL_APPEND_JOB, BOLT_PAGES_JOB, CHECKSUM_JOB];
 
 const memories = new Map<number, Uint8Array>();
 
@@ -16,10 +16,10 @@ const memories = new Map<number, Uint8Array>();
 export async function runJob({ id, name, input, memoryId, buffer, file: loan }: JobOrder): Promise<JobReport> {
   if (buffer !== undefined) memories.set(memoryId, new Uint8Array(buffer));
   const job = JOBS.find((job) => job.name === name)!;
-  const file = borrowFile(loan);
+  const file = loan && borrowFile(loan);
   try {
-    const output = await job.run(input as never, { bytes: memories.get(memoryId)!, file });
-    return { kind: "job done", id, output, error: undefined, isFileDirty: file.isDirty };
+    const output = await job.run(input as never, { bytes: memories.get(memoryId)!, file: file ?? NO_FILE });
+    return { kind: "job done", id, output, error: undefined, isFileDirty: file?.isDirty ?? false };
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
     return { kind: "job done", id, output: undefined, error: sentError(error), isFileDirty: true };

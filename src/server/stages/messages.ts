@@ -31,7 +31,7 @@ export interface JobOrder {
   readonly memoryId: number;
   /** Only the first job in a memory brings it along. */
   readonly buffer: SharedArrayBuffer | undefined;
-  readonly file: FileLoan;
+  readonly file: FileLoan | undefined;
 }
 
 export interface DialOrder {

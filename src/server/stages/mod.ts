@@ -1,8 +1,8 @@
 /**
  * The threads that take work on bytes off the core thread (`io/stages`). The *log* thread encrypts and decrypts the
  * peers' streams of entries, and encodes and writes large appends to the WAL. The *database* thread computes the
- * checksums of large checkpoints and writes their pages. They are two threads, so that no WAL write waits for a
- * checkpoint.
+ * checksums of large checkpoints and writes their pages, and sums the rows for HashKV of a large store. They are two
+ * threads, so that no WAL write waits for a checkpoint.
  *
  * Invariants
  * 1. A thread starts when it first has work. With `--front-threads 0`, or without memory to spare, none does.

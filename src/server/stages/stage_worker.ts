@@ -3,7 +3,7 @@
 import { Worker } from "node:worker_threads";
 import { assert } from "../../base/assert.ts";
 import type { Timer } from "../../io/clock.ts";
-import type { File } from "../../io/disk.ts";
+import type { File, FileLoan } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { Bell, bellEnds, type Stage, type StageJob, type StageMemory } from "../../io/stages/mod.ts";
 import { systemClock, systemWaker, threadCpuSeconds, threadUrl } from "../../io/system/mod.ts";
@@ -67,34 +67,27 @@ export class StageWorker implements Stage {
     if (this.#state !== "stopped") this.#worker?.postMessage(order);
   }
 
-  takes(file: File): boolean {
-    return file.lend !== undefined && this.tryStart() && this.#state === "running";
+  takes(file?: File): boolean {
+    return (file === undefined || file.lend !== undefined) && this.tryStart() && this.#state === "running";
   }
 
-  run<Input, Output>(job: StageJob<Input, Output>, input: Input, memory: StageMemory, file: File): Promise<Output> {
+  run<Input, Output>(job: StageJob<Input, Output>, input: Input, memory: StageMemory, file?: File): Promise<Output> {
     assert(this.#state === "running", "a job is given to a stage that takes it");
+    const order = (loan?: FileLoan): Promise<JobReport> => {
+      const id = ++this.#lastJobId;
+      const buffer = this.#memoryIds.has(memory) ? undefined : memory.buffer;
+      if (buffer !== undefined) this.#memoryIds.set(memory, id);
+      this.tell({ kind: "job", id, name: job.name, input, memoryId: this.#memoryIds.get(memory)!, buffer, file: loan });
+      return new Promise((resolve) => this.#jobs.set(id, resolve));
+    };
     return memory.lend(async () => {
-      const { output, error } = await file.lend!((loan) => {
-        const id = ++this.#lastJobId;
-        const buffer = this.#memoryIds.has(memory) ? undefined : memory.buffer;
-        if (buffer !== undefined) this.#memoryIds.set(memory, id);
-        this.tell({
-          kind: "job",
-          id,
-          name: job.name,
-          input,
-          memoryId: this.#memoryIds.get(memory)!,
-          buffer,
-          file: loan,
-        });
-        return new Promise<JobReport>((resolve) => this.#jobs.set(id, resolve));
-      });
+      const { output, error } = await (file === undefined ? order() : file.lend!(order));
       if (error !== undefined) throw receivedError(error);
       return output as Output;
     });
   }
 
-  /** Ends the thread, and with it its connections. No job may be in progress. */
+  /** Ends the thread, and with it its connections. No job with a file may be in progress, and no other will end. */
   async terminate(): Promise<void> {
     this.#state = "stopped";
     this.#stallWatch?.cancel();

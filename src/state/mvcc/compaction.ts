@@ -208,7 +208,7 @@ export class CompactionJob {
     state.finishedCompactRevision = this.revision;
     state.history.files.prune(this.revision);
     if (this.#hash === undefined || state.history.files.damaged.size > 0) return;
-    this.hash = this.#hash.crc;
+    this.hash = this.#hash.stream.sum();
     state.rememberHash({
       hash: this.hash,
       hashRevision: this.revision,

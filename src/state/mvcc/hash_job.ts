@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import type { SharedBatches } from "../../base/memory/crc32c_stream.ts";
 import { survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import type { Pin } from "./pin.ts";
 import { RevisionHash } from "./revision_hash.ts";
@@ -36,6 +37,10 @@ export class HashJob {
   // Whether any key is alive at the revision. If none is, etcd hashes other rows (see #isHashed).
   #hasLiveKeys = false;
   #isHashing: boolean;
+  /** Whether all rows have been added to the hash. Another thread may still be summing them. */
+  #isAtEnd = false;
+  /** The sum of a batch, if the last step could not continue without it. */
+  #awaitedSum: Promise<void> | undefined;
 
   /** `result` is the hash that a compaction has cached, if any. The job then has nothing to do. */
   constructor(state: StoreState, revision: number, kind: HashKind, result?: KeyValueHash) {
@@ -57,22 +62,32 @@ export class HashJob {
     return this.#result;
   }
 
-  /** The pending disk read, if any, after `step` returned "running". Stepping before it resolves blocks the thread. */
+  /**
+   * What the job waits for, if anything, after `step` returned "running": a disk read, or another thread. Stepping before
+   * a read resolves blocks the thread.
+   */
   get wait(): Promise<void> | undefined {
-    return this.#window.wait;
+    return this.#awaitedSum ?? this.#window.wait;
   }
 
-  /** Works for about `budget` units of 256 hashed bytes. */
-  step(budget: number): HashState {
+  /**
+   * Works for about `budget` units of 256 hashed bytes. With `batches` it only copies the rows, for another thread to
+   * sum. The caller must then await `wait` between steps.
+   */
+  step(budget: number, batches?: SharedBatches): HashState {
     if (this.#result !== undefined) {
       this.close();
       return "done";
     }
     let left = budget;
     if (!this.#isHashing) left = this.#findLiveKey(left);
-    if (this.#isHashing && left >= 0) this.#hashRows(left);
+    this.#awaitedSum = undefined;
+    if (this.#isHashing && !this.#isAtEnd && left >= 0) this.#hashBatch(left, batches);
     if (this.#window.error !== undefined) return "unreadable";
-    if (this.#result === undefined) return "running";
+    if (!this.#isAtEnd) return "running";
+    this.#awaitedSum = this.#hash.stream.wait;
+    if (this.#awaitedSum !== undefined) return "running";
+    this.#finish();
     this.close();
     return "done";
   }
@@ -111,6 +126,15 @@ export class HashJob {
     return left;
   }
 
+  /** If other hashes have all the batches, this thread sums the rows itself. */
+  #hashBatch(budget: number, batches: SharedBatches | undefined): void {
+    const { stream } = this.#hash;
+    if (batches !== undefined && !stream.tryToShare(batches)) this.#awaitedSum = stream.wait;
+    if (this.#awaitedSum !== undefined) return;
+    this.#hashRows(budget);
+    stream.flush();
+  }
+
   #hashRows(budget: number): void {
     const history = this.#state.history;
     let left = budget;
@@ -119,7 +143,7 @@ export class HashJob {
         if (chunk.isRemoved(position)) continue;
         const main = chunk.mainAt(position);
         if (main > this.#revision) {
-          this.#finish();
+          this.#isAtEnd = true;
           return;
         }
         left -= 0.05;
@@ -135,7 +159,7 @@ export class HashJob {
       }
       this.#row = history.chunkEnd(chunk);
     }
-    this.#finish();
+    this.#isAtEnd = true;
   }
 
   /**
@@ -189,7 +213,7 @@ export class HashJob {
 
   #finish(): void {
     this.#result = {
-      hash: this.#hash.crc,
+      hash: this.#hash.stream.sum(),
       hashRevision: this.#revision,
       compactRevision: this.#compactRevision,
       hasNoLiveKeys: this.#hasLiveKeys ? undefined : true,

@@ -3,12 +3,13 @@
  * (revision_key.ts) and value, the KeyValue.
  */
 
-import { combineCrc32c, updateCrc32c } from "../../base/crc32c.ts";
+import { updateCrc32c } from "../../base/crc32c.ts";
+import { Crc32cStream } from "../../base/memory/crc32c_stream.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { History } from "./history.ts";
 import { EVICTABLE, type HistoryChunk, TOMBSTONE } from "./history_chunk.ts";
-import { RecordView } from "./record.ts";
-import { TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
+import { afterVarint, keyValueSizeAt } from "./record.ts";
+import { REVISION_KEY_SIZE, TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
 
 const BUCKET_NAME_CRC = updateCrc32c(0, utf8("key"));
 
@@ -16,11 +17,8 @@ const BUCKET_NAME_CRC = updateCrc32c(0, utf8("key"));
 const COMBINE_COST = 256;
 
 export class RevisionHash {
-  /** The checksum so far. */
-  crc: number = BUCKET_NAME_CRC;
+  readonly stream: Crc32cStream = new Crc32cStream(BUCKET_NAME_CRC);
   readonly #history: History;
-  readonly #view = new RecordView();
-  readonly #key = new Uint8Array(TOMBSTONE_KEY_SIZE);
 
   constructor(history: History) {
     this.#history = history;
@@ -28,16 +26,19 @@ export class RevisionHash {
 
   /** Hashes a row and returns the cost, in hashed bytes. This blocks the thread if the value is only on disk. */
   add(chunk: HistoryChunk, position: number): number {
+    this.#addKey(chunk, position);
     if (!chunk.isInMemory(position)) {
       // The read has verified the record against its checksum, so its bytes need not be summed again.
       const { checksum, size } = this.#history.loads.locate(chunk, position);
-      this.crc = combineCrc32c(this.#withKey(chunk, position), checksum, size);
+      this.stream.addSummed(checksum, size);
       return size;
     }
-    const view = this.#view;
-    this.#history.readRecordAt(chunk, position, view);
-    this.crc = updateCrc32c(this.#withKey(chunk, position), view.bytes, view.start, view.end);
-    return view.size;
+    const bytes = this.#history.slabs.buffers[chunk.valueSlabAt(position)];
+    const offset = chunk.valueOffsetAt(position);
+    const start = afterVarint(bytes, offset);
+    const size = keyValueSizeAt(bytes, offset);
+    this.stream.add(bytes, start, start + size);
+    return size;
   }
 
   /**
@@ -56,14 +57,15 @@ export class RevisionHash {
     if ((chunk.flagsAt(position) & EVICTABLE) === 0) return this.add(chunk, position);
     const checksum = this.#history.checksumOf(chunk.rowAt(position));
     const size = this.#history.keyValueSize(chunk, position);
-    this.crc = combineCrc32c(this.#withKey(chunk, position), checksum, size);
+    this.#addKey(chunk, position);
+    this.stream.addSummed(checksum, size);
     return chunk.isStub(position) ? COMBINE_COST : size;
   }
 
-  #withKey(chunk: HistoryChunk, position: number): number {
-    const key = this.#key;
+  #addKey(chunk: HistoryChunk, position: number): void {
+    const { stream } = this;
     const isTombstone = (chunk.flagsAt(position) & TOMBSTONE) !== 0;
-    const keySize = writeRevisionKey(key, 0, chunk.mainAt(position), chunk.subAt(position), isTombstone);
-    return updateCrc32c(this.crc, key, 0, keySize);
+    const offset = stream.claim(isTombstone ? TOMBSTONE_KEY_SIZE : REVISION_KEY_SIZE);
+    writeRevisionKey(stream.bytes, offset, chunk.mainAt(position), chunk.subAt(position), isTombstone);
   }
 }

@@ -4,15 +4,18 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { STAGE_THREAD_SIZE } from "../../../src/base/limits.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { JOB_STEP_BUDGET, STAGE_THREAD_SIZE } from "../../../src/base/limits.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import type { Stage } from "../../../src/io/stages/mod.ts";
+import { ChecksumBatches, type Stage } from "../../../src/io/stages/mod.ts";
 import { systemClock, systemDisk } from "../../../src/io/system/mod.ts";
 import { measuredDisk, Statistics } from "../../../src/member/common/mod.ts";
 import { Stages } from "../../../src/server/stages/mod.ts";
+import { Store } from "../../../src/state/mvcc/mod.ts";
 import { Database, type WritePace } from "../../../src/storage/database.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { until } from "../../harness/until.ts";
+import { finishHash, put } from "../../state/mvcc/support.ts";
 import { locatedSourceOf, type Location, mixedRows } from "../../storage/bolt/support.ts";
 
 const PACE: WritePace = { turn: async () => {}, check() {} };
@@ -49,4 +52,32 @@ test("the thread writes what the main thread would, its writes are timed, and th
   expect(await written(stage)).toEqual(await written(undefined));
   expect(jobCount).toBe(10);
   expect(stages.memorySize).toBe(STAGE_THREAD_SIZE);
+});
+
+test("hashes that run side by side get the main thread's result, even if one is abandoned", async () => {
+  await until(() => stages.database.takes(), "the thread runs");
+  let jobCount = 0;
+  const batches = new ChecksumBatches({
+    takes: () => true,
+    run: (...job) => (jobCount++, stages.database.run(...job)),
+  });
+  const store = new Store();
+  const sizes = [0, 30, 1000, 4000, 70_000];
+  for (let i = 0; i < 500; i++) put(store, utf8(`key/${i % 70}`), new Uint8Array(sizes[i % sizes.length]).fill(i));
+  put(store, utf8("larger than a batch"), new Uint8Array(2 << 20).fill(1));
+  const hash = async (revision: number, stepsMax: number) => {
+    const job = store.hashKv(revision);
+    if (typeof job === "string") throw new Error(job);
+    for (let steps = 0; steps < stepsMax; steps++) {
+      if (job.step(JOB_STEP_BUDGET, batches) === "done") return job.result;
+      await job.wait;
+    }
+    job.close();
+    return undefined;
+  };
+  const [whole, older] = [0, 300].map((revision) => finishHash(store.hashKv(revision)));
+  expect(await Promise.all([hash(0, 2), hash(0, Infinity), hash(300, Infinity)])).toEqual([undefined, whole, older]);
+  expect(jobCount).toBeGreaterThan(0);
+  expect(await hash(0, Infinity)).toEqual(whole);
+  expect(store.pinCount).toBe(0);
 });

@@ -76,6 +76,13 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     if (staged !== undefined) bytes.fill(0, input.size >> 2, input.size >> 1);
     const parts = staged ??`,
   ],
+  [
+    "reuse-lent-batch",
+    "stages/checksum_batches",
+    "return this.#stage.run(CHECKSUM_JOB, fill, memory).then(giveBack);",
+    `this.#free!.push(memory);
+    return this.#stage.run(CHECKSUM_JOB, fill, memory);`,
+  ],
   ["read-without-read-index", "loop/requests", "if (leadership.canReadAlone)", "if (this.#parts.raft.leader !== 0n)"],
   ["apply-twice", "bootstrap", "if (entry.index <= this.#appliedIndex)", "if (entry.index < this.#appliedIndex)"],
   ["ignore-removals", "own_membership", "applied.memberId });", "applied.type === 1 ? 0n : applied.memberId });"],
