@@ -4,22 +4,18 @@
  */
 
 import { isEtcdText } from "../base/errors/texts.ts";
-import { type Privilege, PRIVILEGE_ROLES } from "../base/privileges.ts";
+import type { Privilege } from "../base/privileges.ts";
 import { goName } from "../base/text/go_syntax.ts";
 import type { EtcdError } from "../client/mod.ts";
 import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
 import { diagnose } from "./diagnosis.ts";
+import { privilegeRemedy } from "./privilege_remedy.ts";
 import { explanationOf } from "./remedies/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
 export async function errorText(error: EtcdError, settings: ClientSettings, privilege?: Privilege): Promise<string> {
   if (privilege !== undefined && error.reason === "PERMISSION_DENIED") {
-    const role = PRIVILEGE_ROLES[privilege];
-    const remedy = privilege === "admin"
-      ? "This needs the role root, or the cluster secret in --secret-file."
-      : `This needs the role ${role}, or root: root creates it with \`role add ${role}\`,\n` +
-        `and grants it with \`user grant-role NAME ${role}\`.`;
-    return adviceText([{ text: firstLine(error), remedy }]);
+    return adviceText([{ text: firstLine(error), remedy: await privilegeRemedy(privilege, settings) }]);
   }
   return adviceText(await problemsOf(error, settings));
 }
