@@ -5,6 +5,7 @@ import { utf8Text } from "../../../src/base/bytes.ts";
 import { readRetainedHistory } from "../../../src/cli/health/retained_history.ts";
 import { survey } from "../../../src/cli/overview/mod.ts";
 import { CLIENT_FLAGS, readSettings } from "../../../src/connection/mod.ts";
+import { privilegeRemedy } from "../../../src/connection/privilege_remedy.ts";
 import { FlagValues, parseFlags } from "../../../src/terminal/command_line/mod.ts";
 import { startServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
@@ -86,6 +87,18 @@ test.each([["root", "/shop/a"], ["monitor", "/shop/a"], ["other", undefined]])(
     expect(shortHistory && utf8Text(shortHistory.key!.name)).toBe(key);
   },
 );
+
+test.each(["leases", "locks"])("%s tells a monitor, and not root, that rows are hidden", async (command) => {
+  expect((await ctl(`${command} --user monitor:word`)).error).toContain("whose keys you may not read are hidden");
+  expect((await ctl(`${command} --user root:word`)).error).toBe("");
+});
+
+test("a denied user who has the role is told of older members, and not to create it", async () => {
+  const flags = new FlagValues(CLIENT_FLAGS);
+  parseFlags(["--endpoints", server.url, "--user", "monitor:word", "--command-timeout", "2m"], flags);
+  const remedy = await privilegeRemedy("monitor", await readSettings(flags, { environment: {} } as never));
+  expect(remedy).toMatch(/^You have the role keelson:monitor.*0\.11\.0/s);
+});
 
 test("a compactor compacts until it loses the role", async () => {
   expect((await ctl("compaction 2 --user compactor:word")).code).toBe(0);

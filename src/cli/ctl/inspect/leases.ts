@@ -5,7 +5,8 @@ import { formatDuration } from "../../../base/text/duration.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { keysText, type Reader, readLease } from "../../../client/inspect/mod.ts";
 import { Inspect, type ListedLease } from "../../../client/messages/mod.ts";
-import { badArguments, failed, type Invocation } from "../../../terminal/command_line/mod.ts";
+import type { Session } from "../../../connection/mod.ts";
+import { badArguments, type Console, failed, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { harmlessJson, leaseIdText } from "../../../terminal/output/mod.ts";
 import { parseLeaseId } from "../numbers.ts";
 import { limitOf, openInspection, openListing, PAGE_MAX, readerOf, showTitled } from "./listing.ts";
@@ -39,6 +40,12 @@ export async function listLeases(
   }
 }
 
+/** Says that the list may be incomplete, also in a pipe, where an empty one would otherwise mean that there is none. */
+export async function tellHidden(session: Session, console: Console, what: "Leases" | "Locks"): Promise<void> {
+  const { is_admin } = await session.call(Inspect.whoAmI, {});
+  if (!is_admin) console.error(`${what} whose keys you may not read are hidden; root sees all.\n`);
+}
+
 export function ttlText(seconds: number | null): string {
   return seconds === null ? "-" : formatDuration(Math.max(0, seconds) * 1000);
 }
@@ -65,6 +72,7 @@ async function showAll(invocation: Invocation): Promise<void> {
   showTitled(session, console, json, ...withRenewers(json, ["lease", "ttl", "granted", "keys"], rows));
   if (count > listed.length) console.error(`There are ${count} leases; --limit 0 shows all.\n`);
   else if (count === 0 && console.isOutputTerminal) console.error("There is no lease that you may see.\n");
+  await tellHidden(session, console, "Leases");
 }
 
 async function showOne(invocation: Invocation, leaseId: bigint): Promise<void> {

@@ -15,7 +15,7 @@ import {
 import { Lease } from "../../../client/messages/mod.ts";
 import { badArguments, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { leaseIdText } from "../../../terminal/output/mod.ts";
-import { listLeases, ttlText } from "./leases.ts";
+import { listLeases, tellHidden, ttlText } from "./leases.ts";
 import { CONCURRENT_READS_MAX, limitOf, openInspection, openListing, readerOf, showTitled } from "./listing.ts";
 import { readRenewers, withRenewers } from "./renewers.ts";
 import { excerptOf } from "./value_text.ts";
@@ -72,6 +72,7 @@ async function showAll(invocation: Invocation): Promise<void> {
   }
   if (names.length > shown.length) console.error(`There are ${names.length} locks; --limit 0 shows all.\n`);
   else if (names.length === 0 && console.isOutputTerminal) console.error(NONE_LISTED_NOTE);
+  await tellHidden(session, console, "Locks");
 }
 
 /** Returns undefined if the lock was released meanwhile, or if the user may read only some keys under its name. */
