@@ -2,7 +2,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { utf8 } from "../base/bytes.ts";
-import { CHOSEN_GENERATION_MAX, parseSerial } from "../base/tls/revocations.ts";
+import { GENERATION_MAX, parseSerial } from "../base/tls/revocations.ts";
 import { nameOf } from "../cluster/membership/mod.ts";
 import type { RevokeCertificatesRequest, RevokeCertificatesResponseSchema } from "../gen/keelson/v1/auth_pb.ts";
 import { type Clock, sleep } from "../io/clock.ts";
@@ -30,14 +30,18 @@ export async function revokeCertificates(
   const revocation = await record(request, host.member).catch((error: unknown) => {
     throw error instanceof ChangeError ? fromRead(error.reason) : error;
   });
-  return { revocation, unconfirmedMembers: await unconfirmedMembers(host) };
+  const unconfirmed = await unconfirmedMembers(host);
+  return { revocation, unconfirmedMembers: unconfirmed, unknownMembers: host.member.membersOfUnknownRelease };
 }
 
 function problemOf({ serial, user, generation }: RevokeCertificatesRequest): string | undefined {
   if ((serial === "") === (user === "")) return "name either a serial number or a user";
   if (utf8(user).length > NAME_SIZE_MAX) return `a user name has at most ${NAME_SIZE_MAX} bytes`;
-  if (generation > CHOSEN_GENERATION_MAX) return `the generation exceeds ${CHOSEN_GENERATION_MAX}`;
-  if (serial === "") return undefined;
+  if (serial === "") {
+    return generation >= 1 && generation <= GENERATION_MAX
+      ? undefined
+      : `a user needs a generation between 1 and ${GENERATION_MAX}`;
+  }
   if (generation > 0) return "only a user has a generation";
   return parseSerial(serial) === undefined ? "the serial number is not hexadecimal" : undefined;
 }
@@ -53,23 +57,8 @@ async function record(
     await revokedCertificates.addSerial(serial);
     return { serial };
   }
-  const connected = await connectedGeneration(member, user);
-  const generation = Math.max(request.generation, connected + 1, revokedCertificates.generationOf(user) + 1);
-  await revokedCertificates.raiseGeneration(user, generation);
-  return { user, generation };
-}
-
-/**
- * Returns the highest generation among a user's connected certificates. It exceeds the cluster's after a restore from a
- * snapshot, or if an operator has chosen it.
- */
-async function connectedGeneration(member: Member, user: string): Promise<number> {
-  const reports = await Promise.all(member.members.map(({ id }) => member.clientsOf(id, user)));
-  const generations = reports.flatMap((report) => report?.groups ?? [])
-    .filter((group) => group.user === user || group.certificate?.name === user)
-    .map(({ certificate }) => certificate?.generation ?? 0);
-  // Another CA may write any number, which must not exhaust the user's generations.
-  return Math.max(0, ...generations.filter((generation) => generation <= CHOSEN_GENERATION_MAX));
+  await revokedCertificates.raiseGeneration(user, request.generation);
+  return { user, generation: revokedCertificates.generationOf(user) };
 }
 
 /** Waits until the other members have applied what this one has. Returns the names of those that have not. */

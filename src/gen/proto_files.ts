@@ -1305,12 +1305,12 @@ service Auth {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // Revokes one client certificate, or all that a user has been issued so far. Members refuse them from then on, and
-  // close their connections within seconds. It needs the root role.
+  // Revokes one client certificate, or those of a user below a generation. Members refuse them from then on, and
+  // close their connections within seconds. It needs the root role, and has no effect when it is repeated.
   //
   // It fails with FAILED_PRECONDITION, and changes nothing, while a member runs etcd or a release without this method.
   rpc RevokeCertificates(RevokeCertificatesRequest) returns (RevokeCertificatesResponse) {
-    option (keelson.options.v1.client) = {repeatable: false};
+    option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
   // Returns the generation that a new certificate of a user needs. The read is linearizable, and needs the root role.
@@ -1332,17 +1332,22 @@ message LogoutResponse {
 message RevokeCertificatesRequest {
   // The serial number of one certificate, in hexadecimal. It is refused whichever CA has issued it.
   string serial = 1;
-  // The user whose generation is raised, above its present one and those of its connected certificates.
+  // The user whose certificates below \`generation\` are revoked.
   string user = 2;
-  // With \`user\`, the lowest generation to raise it to. At most 1,000,000.
+  // Required with \`user\`: the lowest generation that stays valid, from 1 to 999,999,999.
   uint32 generation = 3;
 }
 
 message RevokeCertificatesResponse {
   etcdserverpb.ResponseHeader header = 1;
+  // What is now in force. A user's generation is never lowered, so it can exceed the request's.
   Revocation revocation = 2;
-  // The names of the members that have not confirmed it. Each enforces it once it has caught up.
+  // The names of the members that have not confirmed it. Each enforces it once it has caught up, unless it is also in
+  // \`unknown_members\`.
   repeated string unconfirmed_members = 3;
+  // The names of the members whose release is unknown, since they have not connected to the responding member since it
+  // started. One that runs etcd or a release without this method accepts the revoked certificates.
+  repeated string unknown_members = 4;
 }
 
 // Either the certificate with \`serial\` is revoked, or those of \`user\` whose generation is below \`generation\`.
@@ -2093,7 +2098,8 @@ message Load {
 }
 
 message ClientsRequest {
-  // If set, lists only the connections of this IP address, or those of this user or certificate name and the shared ones.
+  // If set, lists only the connections of this IP address, or those of this user, certificate name or serial number and
+  // the shared ones.
   string filter = 1;
 }
 
@@ -2102,7 +2108,7 @@ message ClientsResponse {
   repeated MemberClients members = 1;
   // The names of the other members, which are down, or run etcd or a release without this method.
   repeated string unheard_members = 2;
-  // The revocations that the responding member knows. With a filter, only that of this user.
+  // The revocations that the responding member knows. With a filter, only that of this user or serial number.
   repeated Revocation revocations = 3;
 }
 

@@ -74,3 +74,9 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
 export function membersIgnoringRevocations({ membership, options: { transport } }: Common): string[] {
   return membership.list().filter(({ id }) => transport?.enforcesRevocations(id) === false).map(nameOf).sort();
 }
+
+/** Returns the names of the peers that have not connected since this member started, and so may run any release. */
+export function membersOfUnknownRelease({ membership, options: { transport } }: Common, ownId: bigint): string[] {
+  const isUnknown = (id: bigint): boolean => id !== ownId && transport?.enforcesRevocations(id) === undefined;
+  return membership.list().filter(({ id }) => isUnknown(id)).map(nameOf).sort();
+}

@@ -17,7 +17,7 @@ import {
 import type { Keyspace } from "../state/keyspace/mod.ts";
 import type { ClusterMember, Membership } from "../cluster/membership/mod.ts";
 import { assemble, type Foundation, type Subsystems } from "./assemble.ts";
-import { conditionsOf, membersIgnoringRevocations } from "./conditions.ts";
+import { conditionsOf, membersIgnoringRevocations, membersOfUnknownRelease } from "./conditions.ts";
 import { bootstrap } from "./startup/mod.ts";
 import { defragment, type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
 import {
@@ -211,6 +211,11 @@ export class Member implements MemberDatabase {
   /** The names of the peers that accept revoked certificates. */
   get membersIgnoringRevocations(): string[] {
     return membersIgnoringRevocations(this.#parts.common);
+  }
+
+  /** The names of the peers that may or may not accept revoked certificates. */
+  get membersOfUnknownRelease(): string[] {
+    return membersOfUnknownRelease(this.#parts.common, this.id);
   }
 
   /** Why this member stays in quarantine until an operator acts, and what to do; undefined if it does not. */

@@ -17,21 +17,28 @@ async function startAsRoot(count?: number): Promise<string> {
   return await logIn("root");
 }
 
-test("each revocation of a user raises its generation at every member, and a serial is recorded once", async () => {
+test("a user gets exactly the requested generation, never a lower one, and a repetition writes nothing", async () => {
   const token = await startAsRoot();
   const root = at(follower, token);
   const generationAfter = async (generation: number) =>
     (await root.call(revokeCertificates, { user: "a b\nc", generation })).revocation!.generation;
-  expect([await generationAfter(0), await generationAfter(7), await generationAfter(2)]).toEqual([1, 7, 8]);
+  expect([await generationAfter(1), await generationAfter(8)]).toEqual([1, 8]);
+  const { revision } = follower.running.keyspace.auth;
+  expect([await generationAfter(8), await generationAfter(2)]).toEqual([8, 8]);
+  expect(follower.running.keyspace.auth.revision).toBe(revision);
   for (const serial of ["00:0A:BC", "abc"]) {
-    expect(await root.call(revokeCertificates, { serial })).toMatchObject({ unconfirmedMembers: [] });
+    expect(await root.call(revokeCertificates, { serial })).toMatchObject({
+      unconfirmedMembers: [],
+      unknownMembers: [],
+    });
   }
   for (const { running } of [leader, ...cluster.others(leader)]) {
     expect(running.revokedCertificates.current).toEqual({
       serials: new Set(["0abc"]),
       generations: new Map([["a b\nc", 8]]),
     });
-    expect(running.keyspace.auth.permissions("keelson:revoked-certificates")).toHaveLength(2);
+    // The text of generation 1 is kept too.
+    expect(running.keyspace.auth.permissions("keelson:revoked-certificates")).toHaveLength(3);
   }
   expect((await root.call(certificateGeneration, { user: "a b\nc" })).generation).toBe(8);
   expect((await root.call(certificateGeneration, { user: "a" })).generation).toBe(0);
@@ -42,7 +49,8 @@ test.each([
   { user: "a", serial: "1f" },
   { serial: "xyz" },
   { serial: "1f", generation: 1 },
-  { user: "a", generation: 1_000_001 },
+  { user: "a" },
+  { user: "a", generation: 1_000_000_000 },
 ])("%j is refused, and changes nothing", async (request) => {
   const token = await startAsRoot(1);
   const { revision } = leader.running.keyspace.auth;
@@ -55,10 +63,12 @@ test("an older member fails a revocation, and is reported once anything is revok
   const root = at(leader, token);
   const reported = () => find(leader.running.conditions, "REVOCATIONS_UNENFORCED");
   cluster.network.withoutFences.add(follower.running.id);
-  expect(await root.errorOf(revokeCertificates, { user: "a" })).toContain(`certificate: ${follower.name};`);
+  expect(await root.errorOf(revokeCertificates, { user: "a", generation: 1 })).toContain(
+    `certificate: ${follower.name};`,
+  );
   expect([leader.running.revokedCertificates.generationOf("a"), reported()]).toEqual([0, undefined]);
   cluster.network.withoutFences.clear();
-  await root.call(revokeCertificates, { user: "a" });
+  await root.call(revokeCertificates, { user: "a", generation: 1 });
   expect(reported()).toBeUndefined();
   cluster.network.withoutFences.add(follower.running.id);
   expect(reported()).toMatchObject({ effect: "lapse", facts: { members: [follower.name] } });
@@ -70,10 +80,17 @@ test("an older member fails a revocation, and is reported once anything is revok
   expect(overview.findings.filter(({ code }) => code === "REVOCATIONS_UNENFORCED")).toHaveLength(1);
 });
 
+test("a member whose release is unknown is named as such", async () => {
+  const token = await startAsRoot();
+  cluster.network.ofUnknownRelease.add(follower.running.id);
+  const { unknownMembers } = await at(leader, token).call(revokeCertificates, { user: "a", generation: 1 });
+  expect(unknownMembers).toEqual([follower.name]);
+});
+
 test("a member that is cut off is named, and learns of the revocation later", async () => {
   const token = await startAsRoot();
   cluster.isolate(follower);
-  const { unconfirmedMembers } = await at(leader, token).call(revokeCertificates, { user: "a" });
+  const { unconfirmedMembers } = await at(leader, token).call(revokeCertificates, { user: "a", generation: 1 });
   expect(unconfirmedMembers).toEqual([follower.name]);
   cluster.network.heal();
   await untilEqual(cluster);

@@ -45,6 +45,21 @@ test("cert issue without a cluster says that it could not ask, unless it is give
   expect((await keelson("cert", "revoke", "--file", path("offline", "ca.crt"))).error).toContain("a CA's certificate");
 });
 
+test("cert issue never writes a lower generation than the certificate that it replaces has", async () => {
+  const issue = (...args: string[]) => keelson("cert", "issue", "ann", "--force", "--out", path("renewal"), ...args);
+  await issue("--generation=3");
+  expect(await issue()).toMatchObject({ code: 0, error: expect.stringContaining("3, as the one that it replaces") });
+  expect(await issue("--generation=2")).toMatchObject({ code: 1, error: expect.stringContaining("has generation 3") });
+  expect(certificateAt("renewal", "ann.crt").generation).toBe(3);
+});
+
+test("cert revoke refuses a file with two client certificates", async () => {
+  for (const user of ["a", "b"]) await keelson("cert", "issue", user, "--generation=0", "--out", path("two"));
+  const texts = ["a", "ca", "b"].map((name) => readFileSync(path("two", `${name}.crt`), "utf8"));
+  writeFileSync(path("two", "both.crt"), texts.join(""));
+  expect((await keelson("cert", "revoke", "--file", path("two", "both.crt"))).error).toContain("2 client certificates");
+});
+
 test.each([
   ["../up", "_._up"],
   ["ca", "ca-user"],
@@ -59,12 +74,13 @@ test.each([
 test.each([
   [["cert", "issue", "x".repeat(65)], "1 to 64 characters"],
   [["cert", "issue", "a", "--lifetime=0s"], "at least 1s"],
-  [["cert", "issue", "a", "--generation=-1"], "between 0 and 1000000"],
+  [["cert", "issue", "a", "--generation=-1"], "between 0 and 999999999"],
+  [["cert", "issue", "a", "--cacert", path("missing")], "no such file"],
   [["cert", "revoke"], "exactly one of"],
   [["cert", "revoke", "a", "b"], "exactly one of"],
   [["cert", "revoke", "a", "--serial=1f"], "exactly one of"],
   [["cert", "revoke", ""], "the user is empty"],
-  [["cert", "revoke", "a", "--generation=1000001"], "between 0 and 1000000"],
+  [["cert", "revoke", "a", "--generation=0"], "between 1 and 999999999"],
   [["cert", "revoke", "--serial=1f", "--generation=1"], "needs a user"],
   [["cert", "revoke", "--serial="], "hexadecimal"],
   [["cert", "revoke", "--serial=billing"], "hexadecimal"],

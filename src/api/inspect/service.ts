@@ -90,9 +90,10 @@ export const inspectService = implement(Inspect, setUp, {
       const members = heard.map(({ name, report }) => ({ ...report, member: name }));
       const { serials, generations } = member.revokedCertificates.current;
       const users = Array.from(generations, ([user, generation]) => ({ user, generation }));
-      const revocations = filter === ""
-        ? [...users, ...Array.from(serials, (serial) => ({ serial }))]
-        : users.filter(({ user }) => user === filter);
+      const revocations = [
+        ...users.filter(({ user }) => filter === "" || user === filter),
+        ...[...serials].filter((serial) => filter === "" || serial === filter).map((serial) => ({ serial })),
+      ];
       return { members, unheardMembers, revocations };
     },
   },

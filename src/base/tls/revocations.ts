@@ -3,6 +3,8 @@
  * decides. A certificate carries the generation that its user had when it was issued, and revoking the user raises that.
  */
 
+import { isDerivedCaName } from "./ca_name.ts";
+
 /** It is plain data, because the core thread sends it to the front threads. */
 export interface Revocations {
   /** The serial numbers, in the form of `readSerialNumber`. */
@@ -15,8 +17,8 @@ export const NO_REVOCATIONS: Revocations = { serials: new Set(), generations: ne
 
 /** The generation of the certificates that a holder of the cluster secret makes for itself. No revocation reaches it. */
 export const SECRET_GENERATION = Infinity;
-/** The highest generation that an operator may choose. Certificates can hold far higher ones, so it can still be raised. */
-export const CHOSEN_GENERATION_MAX = 1_000_000;
+/** A generation has at most nine digits. */
+export const GENERATION_MAX = 999_999_999;
 
 /** How SECRET_GENERATION is written in a certificate (frozen). Any other generation is a decimal number. */
 const SECRET_QUALIFIER = "secret";
@@ -25,9 +27,12 @@ export function qualifierOf(generation: number): string {
   return generation === SECRET_GENERATION ? SECRET_QUALIFIER : String(generation);
 }
 
-/** Reads a subject's generationQualifier. Its usual values, such as "Jr.", count as none. */
-export function generationOf(qualifier: string): number {
-  if (qualifier === SECRET_QUALIFIER) return SECRET_GENERATION;
+/**
+ * Reads a subject's generationQualifier. Its usual values, such as "Jr.", count as none. So does SECRET_QUALIFIER unless
+ * a secret's CA is the issuer, because another CA may sign whatever subject a client asks for.
+ */
+export function generationOf(qualifier: string, issuerName: string): number {
+  if (qualifier === SECRET_QUALIFIER && isDerivedCaName(issuerName)) return SECRET_GENERATION;
   return /^\d{1,9}$/.test(qualifier) ? Number(qualifier) : 0;
 }
 

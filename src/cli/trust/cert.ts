@@ -6,7 +6,7 @@ import { chosenContext, environmentBeside, type HeldSecret, readSecretFile } fro
 import { badArguments, ExitCode, failed, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, watchSecrets } from "../../transport/tls/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
-import { askGeneration, chosenGeneration } from "./generation.ts";
+import { generationFor } from "./generation.ts";
 import { issuingSecret } from "./rotation_file.ts";
 
 /** RFC 5280's limit for a common name. */
@@ -34,14 +34,13 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
   if (lifetimeMs < LIFETIME_MS_MIN) throw badArguments("--lifetime must be at least 1s");
   const directory = flags.string("out");
   if (directory === "") throw badArguments("empty string is passed to --out option");
-  const chosen = chosenGeneration(flags);
 
   const { file, secrets, issuing, contextName } = await secretsOf(invocation);
-  const generation = chosen ?? await askGeneration(invocation, user, { file, secrets });
+  const stem = join(directory, fileNameOf(user));
+  const generation = await generationFor(invocation, user, `${stem}.crt`, { file, secrets });
   const nowMs = Date.now();
   const signer = await DerivedCa.of(issuing, "client");
   const made = await signer.issue({ commonName: user, generation, hosts: [], usages: ["client"], lifetimeMs }, nowMs);
-  const stem = join(directory, fileNameOf(user));
   const ca = { path: join(directory, "ca.crt"), text: await derivedBundle(secrets, "client"), mode: 0o644 };
   const certificate = { path: `${stem}.crt`, text: made.certificate, mode: 0o644 };
   const key = { path: `${stem}.key`, text: made.key, mode: 0o600 };

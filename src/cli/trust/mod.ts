@@ -7,7 +7,7 @@
  * 2. No certificate or key is replaced without --force.
  * 3. The stage of a rotation is recorded in the secret file, and nowhere else.
  *
- * Read in this order: secret, cert, generation, revoke; rotation_file, obstacles, rotate, rotation_text.
+ * Read in this order: secret, cert, generation, revoke_target, revoke, revoke_text; rotation_file, obstacles, rotate, rotation_text.
  */
 
 import type { Command, Invocation } from "../../terminal/command_line/mod.ts";
@@ -84,7 +84,7 @@ const CERT: Command = {
       description: "Writes ca.crt, <user>.crt and <user>.key for any etcd client. The certificate\n" +
         "authenticates as <user>, who needs an account: see `keelson user add --no-password`.\n" +
         "It asks the cluster for the user's generation, which `cert revoke` raises. Without a\n" +
-        "cluster it warns, and writes generation 0.",
+        "cluster it warns, and writes that of the certificate that it replaces, or 0.",
       argumentCount: 1,
       flags: [
         { name: "out", kind: "string", defaultValue: ".", usage: "directory for the files", completes: "file" },
@@ -99,15 +99,29 @@ const CERT: Command = {
       argumentsUsage: "[user]",
       completes: [],
       summary: "Revokes one client certificate, or all of a user",
-      examples: ["cert revoke billing", "cert revoke --file billing.crt", "cert revoke --serial 5f3a9c0d41e2b7a8"],
-      description: "Revokes all certificates that a user has been issued so far, or one certificate. Every\n" +
-        "member refuses them, and closes their connections within seconds. It needs root, and\n" +
-        "never locks out the holder of the secret. `keelson clients` lists the revocations.",
+      examples: [
+        "cert revoke billing",
+        "cert revoke billing --generation 2",
+        "cert revoke --file billing.crt",
+        "cert revoke --serial 5f3a9c0d41e2b7a86c1d0e9f2b4a7c35",
+      ],
+      description: "Raises a user's generation by one, which revokes its certificates of lower generations,\n" +
+        "or revokes one certificate. Every member refuses them, and closes their connections\n" +
+        "within seconds. It needs root, cannot be undone, and never locks out the holder of the\n" +
+        "secret. `keelson clients` lists the revocations.",
       flags: [
-        { name: "serial", kind: "string", usage: "revoke the certificate with this hexadecimal serial number" },
+        {
+          name: "serial",
+          kind: "string",
+          usage: "revoke the certificate with this whole serial number, in hexadecimal",
+        },
         { name: "file", kind: "string", usage: "revoke the certificate in this file", completes: "file" },
-        { name: "generation", kind: "int", usage: "raise the user's generation to at least this" },
-        { name: "force", kind: "bool", usage: "also revoke an unknown user, or the certificate in use" },
+        { name: "generation", kind: "int", usage: "revoke exactly the generations below this; safe to repeat" },
+        {
+          name: "force",
+          kind: "bool",
+          usage: "also revoke an unknown user or serial number, or the certificate in use",
+        },
       ],
       run: async (invocation) => (await import("./revoke.ts")).revokeCertificate(invocation),
     },

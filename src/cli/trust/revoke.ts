@@ -1,28 +1,30 @@
-/** Implements `cert revoke`. */
+/** Implements `cert revoke`. Who is connected decides what it reports, but never what it revokes. */
 
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { utf8 } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors/attempt.ts";
-import { keyText, shellWord } from "../../base/text/key_text.ts";
-import { parseSerial, SECRET_GENERATION } from "../../base/tls/revocations.ts";
+import { SECRET_GENERATION } from "../../base/tls/revocations.ts";
+import { type ClientListing, clientListing } from "../../client/inspect/mod.ts";
 import { Inspect, KeelsonAuth, type RevokeCertificatesResponse } from "../../client/messages/mod.ts";
+import type { CallOptions } from "../../client/mod.ts";
 import { clusterName, KeelsonEndpoints, openSession, type Session } from "../../connection/mod.ts";
 import { timeoutSignal } from "../../io/system/clock/mod.ts";
-import { badArguments, ExitCode, failed, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
+import { ExitCode, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { harmlessJson } from "../../terminal/output/mod.ts";
-import { readCertificate } from "../../transport/tls/mod.ts";
+import { type Certificate, readCertificate } from "../../transport/tls/mod.ts";
 import { isJson } from "../overview/mod.ts";
-import { chosenGeneration } from "./generation.ts";
+import { readTarget, type SerialTarget, type UserTarget } from "./revoke_target.ts";
+import { type Described, membersText, nameText, serialText, survivorsText, userText } from "./revoke_text.ts";
 
-/** A member may wait this long for peers that do not respond, before and after it records a revocation. */
+/** A member may wait this long for peers that do not respond. */
 const PEERS_MS_MAX = 8000;
 
-/** Either `serial` or `user` is empty. */
-interface Target {
-  readonly serial: string;
-  readonly user: string;
-  readonly generation: number;
+interface Outcome {
+  readonly response: RevokeCertificatesResponse;
+  readonly json: object;
+  readonly text: string;
+  /** Says which certificates are still valid, although the command was meant to end them. */
+  readonly failure?: string;
+  readonly warning?: string;
 }
 
 export async function revokeCertificate(invocation: Invocation): Promise<void> {
@@ -31,60 +33,85 @@ export async function revokeCertificate(invocation: Invocation): Promise<void> {
   const all = await openSession(invocation);
   const asJson = isJson(all.display.format);
   const keelson = new KeelsonEndpoints(all, "list the certificate in --client-crl-file");
-  // This read also finds a member that has the method, so that the change is sent only once.
+  const user = "user" in target ? target.user : "";
+  // This read also finds a member that has the method.
   const { generation } = await keelson.session.checked(
-    keelson.call((one) => one.caller.call(KeelsonAuth.certificateGeneration, { user: target.user }, one.deadline())),
+    keelson.call((one) => one.caller.call(KeelsonAuth.certificateGeneration, { user }, one.deadline())),
     ExitCode.ERROR,
     undefined,
     "admin",
   );
-  const { session } = keelson;
-  if (!flags.boolean("force")) {
-    refuseOwnCertificate(session, target);
-    if (target.user !== "" && generation === 0) await requireUser(session, target.user);
+  const options = { session: keelson.session, isForced: flags.boolean("force") };
+  const { response, json, text, failure, warning } =
+    await ("user" in target ? revokeUser(target, generation, options) : revokeSerial(target, options));
+  const members = { unconfirmedMembers: response.unconfirmed_members, unknownMembers: response.unknown_members };
+  console.out(asJson ? `${harmlessJson({ ...json, ...members })}\n` : text);
+  console.error(membersText(response) + (warning === undefined ? "" : `Warning: ${warning}\n`));
+  if (failure !== undefined) throw failed(failure);
+}
+
+interface Options {
+  readonly session: Session;
+  readonly isForced: boolean;
+}
+
+async function revokeUser(target: UserTarget, current: number, { session, isForced }: Options): Promise<Outcome> {
+  const { user, generation: requested = current + 1 } = target;
+  if (!isForced) {
+    refuseOwnCertificate(
+      session,
+      (own) => own.generation < requested && [own.commonName, ...own.uris, ...own.dnsNames].includes(user),
+    );
+    if (current === 0) await requireUser(session, user);
   }
-  const signal = timeoutSignal(PEERS_MS_MAX + session.settings.commandTimeoutMs);
-  const response = await session.call(KeelsonAuth.revokeCertificates, target, { signal });
-  console.out(asJson ? jsonOf(response) : textOf(response, session));
-  if (response.unconfirmed_members.length === 0) return;
-  console.error(
-    `Warning: not confirmed by ${response.unconfirmed_members.map(nameText).join(", ")}. A member that is down ` +
-      "enforces it before it serves again, and one that is cut off once it has caught up.\n",
+  // The list is read first, because afterwards a client could connect with a certificate that was issued just then.
+  const { connections } = await clientsOf(session, user);
+  const request = { user, generation: requested };
+  const response = await session.call(KeelsonAuth.revokeCertificates, request, waitingForPeers(session));
+  const { generation } = response.revocation!;
+  const survivors = distinct(
+    connections.flatMap(({ user: caller, certificate }) =>
+      certificate !== null && certificate.generation >= generation && [caller, certificate.name].includes(user)
+        ? certificate
+        : []
+    ),
   );
+  const note = survivors.length === 0 ? undefined : survivorsText(user, survivors);
+  return {
+    response,
+    json: { user, generation, stillValid: survivors },
+    text: userText({ user, requested, generation, isForced }, clusterName(session.settings)),
+    // With --generation, the operator has chosen to keep the newer certificates.
+    ...target.generation === undefined ? { failure: note } : { warning: note },
+  };
 }
 
-function readTarget({ flags, arguments: users }: Invocation): Target {
-  if (users.length + Number(flags.isSet("serial")) + Number(flags.isSet("file")) !== 1) {
-    throw badArguments("cert revoke takes exactly one of a user, --serial and --file");
-  }
-  const generation = chosenGeneration(flags);
-  if (users[0] === "") throw badArguments("the user is empty");
-  if (users.length > 0) return { serial: "", user: users[0], generation: generation ?? 0 };
-  if (generation !== undefined) throw badArguments("--generation needs a user");
-  const serial = parseSerial(flags.isSet("file") ? serialIn(flags.string("file")) : flags.string("serial"));
-  if (serial === undefined) throw badArguments("a serial number is hexadecimal, as `keelson clients` shows it");
-  return { serial, user: "", generation: 0 };
-}
-
-function serialIn(path: string): string {
-  const bytes = readInput(() => readFileSync(path), ExitCode.BAD_ARGUMENTS);
-  const certificate = attempt(() => new X509Certificate(bytes));
-  if (certificate === undefined) throw badArguments(`--file ${path} holds no certificate`);
-  if (certificate.ca) {
-    throw badArguments(
-      `--file ${path} is a CA's certificate: to end a CA, rotate the secret or remove it from the bundle`,
+async function revokeSerial(target: SerialTarget, { session, isForced }: Options): Promise<Outcome> {
+  const { serial } = target;
+  if (!isForced) refuseOwnCertificate(session, (own) => own.serialNumber === serial);
+  const { connections, refusals, revocations } = await clientsOf(session, serial);
+  const seen = [...connections, ...refusals].find(({ certificate }) => certificate?.serial === serial)?.certificate;
+  const known = target.certificate ?? seen ?? undefined;
+  if (known === undefined && !isForced && !revocations.some((one) => one.serial === serial)) {
+    throw failed(
+      `nothing was revoked, because no connected or recently refused client has the serial ${serial}\n` +
+        "It must be whole, hexadecimal, and a client's, not a CA's. If the client is not connected, use --file, " +
+        "or pass --force.",
     );
   }
-  return readCertificate(certificate.raw).serialNumber;
+  const response = await session.call(KeelsonAuth.revokeCertificates, { serial }, waitingForPeers(session));
+  return {
+    response,
+    json: { serial, certificate: known === undefined ? null : distinct([known])[0] },
+    text: serialText(serial, known, clusterName(session.settings)),
+  };
 }
 
-/** With a CA of the operator's own, this certificate may be the only credential that can undo a mistake. */
-function refuseOwnCertificate({ settings: { tls } }: Session, { serial, user }: Target): void {
+/** With a CA of the operator's own, this certificate may be the only credential that can repair a mistake. */
+function refuseOwnCertificate({ settings: { tls } }: Session, isRevoked: (own: Certificate) => boolean): void {
   const own = attempt(() => readCertificate(new X509Certificate(tls?.cert ?? "").raw));
-  if (own === undefined || own.generation === SECRET_GENERATION) return;
-  if (own.serialNumber === serial || (user !== "" && [own.commonName, ...own.uris, ...own.dnsNames].includes(user))) {
-    throw failed("this would revoke the certificate that the command uses\nUse another credential, or pass --force.");
-  }
+  if (own === undefined || own.generation === SECRET_GENERATION || !isRevoked(own)) return;
+  throw failed("this would revoke the certificate that the command uses\nUse another credential, or pass --force.");
 }
 
 /** A misspelled name would revoke nothing, and yet succeed. */
@@ -96,19 +123,16 @@ async function requireUser(session: Session, name: string): Promise<void> {
   );
 }
 
-function jsonOf({ revocation, unconfirmed_members: unconfirmedMembers }: RevokeCertificatesResponse): string {
-  const { serial, user, generation } = revocation!;
-  return `${harmlessJson({ ...user === "" ? { serial } : { user, generation }, unconfirmedMembers })}\n`;
+async function clientsOf(session: Session, filter: string): Promise<ClientListing> {
+  return clientListing(await session.call(Inspect.clients, { filter }, waitingForPeers(session)));
 }
 
-function textOf({ revocation }: RevokeCertificatesResponse, { settings }: Session): string {
-  const { serial, user, generation } = revocation!;
-  const cluster = clusterName(settings);
-  if (user === "") return `Revoked the certificate with serial ${serial} in ${cluster}\n`;
-  return `Revoked all certificates of user ${nameText(user)} in ${cluster}\n` +
-    `New ones need generation ${generation}, which \`keelson cert issue ${shellWord(user)}\` gets from the cluster.\n`;
+function waitingForPeers({ settings }: Session): CallOptions {
+  return { signal: timeoutSignal(PEERS_MS_MAX + settings.commandTimeoutMs) };
 }
 
-function nameText(name: string): string {
-  return keyText(utf8(name));
+/** Returns each certificate once, with only the fields that the output has. */
+function distinct(certificates: readonly Described[]): Described[] {
+  const described = certificates.map(({ name, serial, generation, ca }) => ({ name, serial, generation, ca }));
+  return [...new Map(described.map((one) => [one.serial, one])).values()];
 }

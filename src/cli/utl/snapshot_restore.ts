@@ -36,8 +36,10 @@ import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts
 /** Whose defaults apply. Only Keelson's raise the revision unasked: see new_history.ts. */
 type Defaults = "keelson" | "etcdutl";
 
-const LATER_REVOCATIONS_WARNING = "a snapshot cannot know of certificates that were revoked after it was saved, " +
-  "so those are valid again; repeat each such `keelson cert revoke`";
+/** This holds for a saved snapshot, and for a file from `backup restore`, which has its backup's newest revocations. */
+const LATER_REVOCATIONS_WARNING = "the revocations of certificates in this file stay in force, but it cannot know of " +
+  "any that were revoked after it was written; for those, run the command that `keelson cert revoke` printed for " +
+  "repeating it, which changes nothing if the file has the revocation";
 
 export async function restoreSnapshot(
   invocation: Invocation,

@@ -4,11 +4,12 @@ import { remoteHost } from "../../base/addresses.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import type { ClientCertificate, ClientsResponse } from "../messages/mod.ts";
 
-const CERTIFICATE_TITLES = ["certificate", "serial", "ca", "expires"];
+const CERTIFICATE_TITLES = ["certificate", "serial", "generation", "ca", "expires"];
 
 interface CertificateJson {
   readonly name: string;
   readonly serial: string;
+  readonly generation: number;
   readonly ca: string;
   readonly expiry: string;
 }
@@ -66,8 +67,8 @@ export function clientListing({ members, unheard_members, revocations }: Clients
 
 function certificateJson(certificate: ClientCertificate | undefined): CertificateJson | null {
   if (certificate === undefined) return null;
-  const { name, serial, ca, expiry_ms } = certificate;
-  return { name, serial, ca, expiry: timeText(Number(expiry_ms)) };
+  const { name, serial, generation, ca, expiry_ms } = certificate;
+  return { name, serial, generation, ca, expiry: timeText(Number(expiry_ms)) };
 }
 
 /** Returns the table of connections, and then those of refusals and revocations. */
@@ -104,6 +105,6 @@ export function clientTables({ connections, refusals, revocations }: ClientListi
 }
 
 function certificateCells(certificate: CertificateJson | null): string[] {
-  const { name = "", serial = "", ca = "", expiry = "" } = certificate ?? {};
-  return [name, serial, ca, expiry];
+  const { name = "", serial = "", generation = "", ca = "", expiry = "" } = certificate ?? {};
+  return [name, serial, String(generation), ca, expiry];
 }

@@ -4,7 +4,7 @@
  *     serial HEX                 the certificate with this serial number is revoked
  *     user GENERATION NAME       this user's certificates of lower generations are revoked
  *
- * Of several texts for one user the highest counts. So no concurrent or interrupted change lowers a generation, and two
+ * No text is ever deleted, and of several for one user the highest counts. So no change lowers a generation, and two
  * records are merged by uniting their texts.
  */
 
@@ -42,12 +42,9 @@ export class RevokedCertificates {
     return this.#role.add(`serial ${serial}`);
   }
 
+  /** Has no effect if the user has this generation already, or a higher one. */
   async raiseGeneration(user: string, generation: number): Promise<void> {
-    await this.#role.add(`user ${generation} ${user}`);
-    for (const text of this.#role.texts) {
-      const [, earlier, name] = USER.exec(text) ?? [];
-      if (name === user && Number(earlier) < generation) await this.#role.remove(text);
-    }
+    if (generation > this.generationOf(user)) await this.#role.add(`user ${generation} ${user}`);
   }
 }
 

@@ -6,6 +6,7 @@ import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { CertificateSummary, RefusedHandshake } from "../../transport/tls/mod.ts";
+import { isCertificateOf } from "./filter.ts";
 
 export const REFUSALS_MAX = 100;
 export const REFUSAL_MEMORY_MS = 3_600_000;
@@ -51,10 +52,10 @@ export class RecentRefusals {
     if (this.#refusals.size > REFUSALS_MAX) this.#refusals.delete(this.#refusals.keys().next().value!);
   }
 
-  /** Returns those of the address or certificate name `filter`, or all if it is empty. The newest comes first. */
+  /** Returns those of the address, certificate name or serial number `filter`, or all if it is empty; the newest first. */
   list(filter: string): Refusal[] {
     return [...this.#refusals.values()].reverse().filter((one) =>
-      this.#isRecent(one) && (filter === "" || filter === one.address || filter === one.certificate?.name)
+      this.#isRecent(one) && (filter === "" || filter === one.address || isCertificateOf(filter, one.certificate))
     );
   }
 

@@ -73,9 +73,10 @@ export interface CertificateSummary {
 
 /** Summarizes a certificate in DER. Throws a DerError. */
 export function summarizeCertificate(der: Uint8Array): CertificateSummary {
-  const { subject, issuer, serialNumber: serial, notAfterMs } = readCertificateBody(der);
+  const body = readCertificateBody(der);
+  const { subject, issuer, serialNumber: serial, notAfterMs } = body;
   const [name, ca] = [subject, issuer].map((one) => readAttribute(one, COMMON_NAME));
-  return { name, serial, ca, generation: readGeneration(subject), notAfterMs };
+  return { name, serial, ca, generation: readGeneration(body), notAfterMs };
 }
 
 /** Parses the signed part (TBSCertificate) of a DER certificate. Throws a DerError if it is malformed. */
@@ -101,7 +102,7 @@ export function certificateOf(body: CertificateBody): Certificate {
   const { serialNumber, notBeforeMs, notAfterMs, subject, extensions } = body;
   const names = readAlternativeNames(extensions.get(SUBJECT_ALTERNATIVE_NAME));
   const commonName = readAttribute(subject, COMMON_NAME);
-  return { serialNumber, commonName, generation: readGeneration(subject), notBeforeMs, notAfterMs, ...names };
+  return { serialNumber, commonName, generation: readGeneration(body), notBeforeMs, notAfterMs, ...names };
 }
 
 /** The field of a certificate that names its user: `--auth-cert-username`. */
@@ -126,8 +127,9 @@ function readExtensions(list: DerReader): Map<string, Extension> {
   return extensions;
 }
 
-function readGeneration(subject: Uint8Array): number {
-  return generationOf(readAttribute(subject, GENERATION_QUALIFIER));
+function readGeneration({ subject, issuer }: CertificateBody): number {
+  const qualifier = readAttribute(subject, GENERATION_QUALIFIER);
+  return qualifier === "" ? 0 : generationOf(qualifier, readAttribute(issuer, COMMON_NAME));
 }
 
 /** Returns an attribute of a distinguished name, or "". If there are several, the last one is used, as in Go. */

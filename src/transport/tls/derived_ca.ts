@@ -115,14 +115,6 @@ export function caNameOf(realm: Realm, fingerprint: string): string {
   return `Keelson ${realm} CA ${fingerprint}`;
 }
 
-/**
- * Whether this is the name of a CA derived from a cluster secret. A member renews its certificates from such a CA by
- * itself.
- */
-export function isDerivedCaName(commonName: string): boolean {
-  return /^Keelson (?:client|peer) CA [0-9a-f]{12}$/.test(commonName);
-}
-
 /** The certificates of the CAs of all secrets, in PEM. */
 export async function derivedBundle(secrets: readonly Uint8Array[], realm: Realm): Promise<string> {
   const certificates = secrets.map(async (secret) => (await DerivedCa.of(secret, realm)).certificate());

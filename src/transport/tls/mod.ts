@@ -42,7 +42,8 @@ export { type ClientPaths, watchClientFiles } from "./client_files.ts";
 export { type CertificateUse, clientCertificateCondition } from "./client_certificates.ts";
 export { bundleExpiry, byLastCa, type Expiry } from "./expiry.ts";
 export { type RefusedHandshake, Security, type SecurityOptions, type TlsContents } from "./security.ts";
-export { caFingerprintOf, derivedBundle, DerivedCa, isDerivedCaName } from "./derived_ca.ts";
+export { caFingerprintOf, derivedBundle, DerivedCa } from "./derived_ca.ts";
+export { isDerivedCaName } from "../../base/tls/ca_name.ts";
 export { heldCasOf } from "./held_cas.ts";
 export {
   exposureOf,

@@ -18,7 +18,7 @@ beforeAll(async () => {
   await world.pass(5, 1);
   earlier = { revision: world.moments.at(-1)!.revision, ms: world.wallMs };
   await world.pass(5, 1);
-  for (const request of [{ user: "billing" }, { user: "billing" }, { serial: "2e" }]) {
+  for (const request of [{ user: "billing", generation: 1 }, { user: "billing", generation: 2 }, { serial: "2e" }]) {
     await world.server.call(Auth.method.revokeCertificates, request);
   }
   await world.pass(2, 1);
@@ -35,17 +35,17 @@ test.each(["--to-revision", "--to-time"])("a restore with %s keeps the newest re
   const file = join(directory, `${flag}.db`);
   const target = flag === "--to-time" ? new Date(earlier.ms).toISOString() : String(earlier.revision);
   const { out, error } = await keelson("backup", "restore", "--from", from, flag, target, "--output", file);
-  expect([out, error]).toEqual([expect.stringContaining("Later revocations of certificates stay in force: 2."), ""]);
+  expect([out, error]).toEqual([expect.stringContaining("Later revocations of certificates stay in force: 3."), ""]);
   expect(readFileSync(file, "latin1").match(/(?<=keelson:revoked-certificates )(?:serial ..|user . billing)/g))
-    .toEqual(["serial 1f", "serial 2e", "user 2 billing"]);
+    .toEqual(["serial 1f", "serial 2e", "user 1 billing", "user 2 billing"]);
 });
 
-test("a restore from a snapshot says that it cannot know of later revocations", async () => {
+test("a restore from a snapshot says that the file's revocations stay, and that it cannot know of later ones", async () => {
   const file = join(directory, "newest.db");
   expect((await keelson("backup", "restore", "--from", from, "--output", file)).out).not.toContain("in force");
   const { logged } = await keelson("snapshot", "restore", file, "--data-dir", join(directory, "restored"));
   expect(logged.at(-1)).toMatchObject({
     level: "warn",
-    message: expect.stringContaining("revoked after it was saved"),
+    message: expect.stringMatching(/in this file stay in force.*revoked after it was written/),
   });
 });

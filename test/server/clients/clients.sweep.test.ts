@@ -85,6 +85,7 @@ test.each([0, 2])("with %d front threads, clients lists connections and refusals
       ...{ user: null, isShared: false, address: "127.0.0.1", member: "m1", protocol: "HTTP/1.1", isTls: true },
       certificate: {
         ...{ name: HOSTILE, serial: serialNumber.toLowerCase().replace(/^(00)+/, ""), ca: "our CA" },
+        generation: 0,
         expiry: new Date(validTo).toISOString().replace(".000", ""),
       },
       count: 3,

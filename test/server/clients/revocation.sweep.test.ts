@@ -1,11 +1,13 @@
 /** `keelson cert revoke` against a real member with a secret. */
 
 import { expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { connect } from "node:tls";
+import { parseSerial } from "../../../src/base/tls/revocations.ts";
 import { newSecret } from "../../../src/transport/tls/mod.ts";
 import { runTool } from "../../cli/tool.ts";
 import { freePorts } from "../../harness/free_ports.ts";
@@ -69,14 +71,31 @@ test.each([0, 2])("with %d front threads, a revoked certificate is closed and re
 
     expect((await ctl("cert revoke biling")).error).toContain("there is no user biling");
     expect((await ctl(`cert revoke billing ${flagsOf("one")}`)).error).toContain("that the command uses");
-    const { serial } = JSON.parse((await ctl(`cert revoke --file ${path("one/billing.crt")} -w json`)).out);
+    const serial = parseSerial(new X509Certificate(one.cert).serialNumber)!;
+    for (const wrong of [serial.slice(0, 16), String(BigInt(`0x${serial}`))]) {
+      expect((await ctl(`cert revoke --serial ${wrong}`)).error).toContain("nothing was revoked");
+    }
+    for (const target of [`--serial ${serial}`, `--file ${path("one/billing.crt")}`]) {
+      expect(JSON.parse((await ctl(`cert revoke ${target} -w json`)).out))
+        .toMatchObject({ serial, certificate: { name: "billing", serial, generation: 0 } });
+    }
     expect([await isServed(one), await isServed(other)]).toEqual([false, true]);
     await ofOne.closed;
 
-    // The generation rises above that of a connected certificate.
-    const revoked = JSON.parse((await ctl("cert revoke billing -w json")).out);
-    expect(revoked).toEqual({ user: "billing", generation: 5, unconfirmedMembers: [] });
-    await Promise.all([ofOther.closed, ofAhead.closed]);
+    // A connected certificate of a higher generation stays valid, which is a failure unless --generation asks for it.
+    const partial = await ctl("cert revoke billing");
+    expect(partial).toMatchObject({ code: 1, error: expect.stringContaining("cert revoke billing --generation 5") });
+    expect(partial.out).toMatch(/below generation 1 .*generationQualifier=1 .*revoke billing --generation 1\n$/s);
+    await ofOther.closed;
+    const repeated = await ctl("cert revoke billing --generation 1 -w json");
+    expect([repeated.code, JSON.parse(repeated.out)])
+      .toMatchObject([0, { generation: 1, stillValid: [{ generation: 4 }] }]);
+    expect((await ctl("clients billing")).out).toMatch(/SERIAL +GENERATION .*\nbilling .* [0-9a-f]{20,} +4 +Keelson/s);
+
+    const revoked = JSON.parse((await ctl("cert revoke billing --generation 5 -w json")).out);
+    expect(revoked)
+      .toEqual({ user: "billing", generation: 5, stillValid: [], unconfirmedMembers: [], unknownMembers: [] });
+    await ofAhead.closed;
     const renewed = await issue("renewed");
     expect([await isServed(other), await isServed(ahead), await isServed(renewed)]).toEqual([false, false, true]);
     expect((await ctl(`put a b ${flagsOf("renewed")}`)).out).toBe("OK\n");
@@ -84,8 +103,8 @@ test.each([0, 2])("with %d front threads, a revoked certificate is closed and re
     expect((await ctl("cert revoke root")).code).toBe(0);
     const listing = async () => JSON.parse((await ctl("clients -w json")).out);
     expect((await listing()).revocations).toEqual([
-      { user: "root", generation: 1 },
       { user: "billing", generation: 5 },
+      { user: "root", generation: 1 },
       { serial },
     ]);
     await member.reaches(async () => (await listing()).refusals.length === 3, "three refusals");

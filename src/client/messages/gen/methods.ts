@@ -65,7 +65,7 @@ export const Watch = /* @__PURE__ */ removable(() => ({
 
 export const KeelsonAuth = /* @__PURE__ */ removable(() => ({
   logout: repeatable("/keelson.v1.Auth/Logout", tables.LogoutRequest, tables.LogoutResponse),
-  revokeCertificates: once("/keelson.v1.Auth/RevokeCertificates", tables.RevokeCertificatesRequest, tables.RevokeCertificatesResponse),
+  revokeCertificates: repeatable("/keelson.v1.Auth/RevokeCertificates", tables.RevokeCertificatesRequest, tables.RevokeCertificatesResponse),
   certificateGeneration: repeatable("/keelson.v1.Auth/CertificateGeneration", tables.CertificateGenerationRequest, tables.CertificateGenerationResponse),
 } as const));
 

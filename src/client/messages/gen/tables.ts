@@ -564,6 +564,7 @@ export const RevokeCertificatesResponse = /* @__PURE__ */ schema("RevokeCertific
   header: message(1, () => ResponseHeader),
   revocation: message(2, () => Revocation),
   unconfirmed_members: repeated(string(3)),
+  unknown_members: repeated(string(4)),
 }));
 export type RevokeCertificatesResponse = Of<typeof RevokeCertificatesResponse>;
 

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/auth.proto.
  */
 export const file_keelson_v1_auth: GenFile = /*@__PURE__*/
-  fileDesc("ChVrZWVsc29uL3YxL2F1dGgucHJvdG8SCmtlZWxzb24udjEiDwoNTG9nb3V0UmVxdWVzdCI+Cg5Mb2dvdXRSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXIiTQoZUmV2b2tlQ2VydGlmaWNhdGVzUmVxdWVzdBIOCgZzZXJpYWwYASABKAkSDAoEdXNlchgCIAEoCRISCgpnZW5lcmF0aW9uGAMgASgNIpMBChpSZXZva2VDZXJ0aWZpY2F0ZXNSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISKgoKcmV2b2NhdGlvbhgCIAEoCzIWLmtlZWxzb24udjEuUmV2b2NhdGlvbhIbChN1bmNvbmZpcm1lZF9tZW1iZXJzGAMgAygJIj4KClJldm9jYXRpb24SDgoGc2VyaWFsGAEgASgJEgwKBHVzZXIYAiABKAkSEgoKZ2VuZXJhdGlvbhgDIAEoDSIsChxDZXJ0aWZpY2F0ZUdlbmVyYXRpb25SZXF1ZXN0EgwKBHVzZXIYASABKAkiYQodQ2VydGlmaWNhdGVHZW5lcmF0aW9uUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEhIKCmdlbmVyYXRpb24YAiABKA0ymgIKBEF1dGgSPwoGTG9nb3V0Ehkua2VlbHNvbi52MS5Mb2dvdXRSZXF1ZXN0Ghoua2VlbHNvbi52MS5Mb2dvdXRSZXNwb25zZRJjChJSZXZva2VDZXJ0aWZpY2F0ZXMSJS5rZWVsc29uLnYxLlJldm9rZUNlcnRpZmljYXRlc1JlcXVlc3QaJi5rZWVsc29uLnYxLlJldm9rZUNlcnRpZmljYXRlc1Jlc3BvbnNlEmwKFUNlcnRpZmljYXRlR2VuZXJhdGlvbhIoLmtlZWxzb24udjEuQ2VydGlmaWNhdGVHZW5lcmF0aW9uUmVxdWVzdBopLmtlZWxzb24udjEuQ2VydGlmaWNhdGVHZW5lcmF0aW9uUmVzcG9uc2ViBnByb3RvMw", [file_etcdserverpb_header]);
+  fileDesc("ChVrZWVsc29uL3YxL2F1dGgucHJvdG8SCmtlZWxzb24udjEiDwoNTG9nb3V0UmVxdWVzdCI+Cg5Mb2dvdXRSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXIiTQoZUmV2b2tlQ2VydGlmaWNhdGVzUmVxdWVzdBIOCgZzZXJpYWwYASABKAkSDAoEdXNlchgCIAEoCRISCgpnZW5lcmF0aW9uGAMgASgNIqwBChpSZXZva2VDZXJ0aWZpY2F0ZXNSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISKgoKcmV2b2NhdGlvbhgCIAEoCzIWLmtlZWxzb24udjEuUmV2b2NhdGlvbhIbChN1bmNvbmZpcm1lZF9tZW1iZXJzGAMgAygJEhcKD3Vua25vd25fbWVtYmVycxgEIAMoCSI+CgpSZXZvY2F0aW9uEg4KBnNlcmlhbBgBIAEoCRIMCgR1c2VyGAIgASgJEhIKCmdlbmVyYXRpb24YAyABKA0iLAocQ2VydGlmaWNhdGVHZW5lcmF0aW9uUmVxdWVzdBIMCgR1c2VyGAEgASgJImEKHUNlcnRpZmljYXRlR2VuZXJhdGlvblJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchISCgpnZW5lcmF0aW9uGAIgASgNMpoCCgRBdXRoEj8KBkxvZ291dBIZLmtlZWxzb24udjEuTG9nb3V0UmVxdWVzdBoaLmtlZWxzb24udjEuTG9nb3V0UmVzcG9uc2USYwoSUmV2b2tlQ2VydGlmaWNhdGVzEiUua2VlbHNvbi52MS5SZXZva2VDZXJ0aWZpY2F0ZXNSZXF1ZXN0GiYua2VlbHNvbi52MS5SZXZva2VDZXJ0aWZpY2F0ZXNSZXNwb25zZRJsChVDZXJ0aWZpY2F0ZUdlbmVyYXRpb24SKC5rZWVsc29uLnYxLkNlcnRpZmljYXRlR2VuZXJhdGlvblJlcXVlc3QaKS5rZWVsc29uLnYxLkNlcnRpZmljYXRlR2VuZXJhdGlvblJlc3BvbnNlYgZwcm90bzM", [file_etcdserverpb_header]);
 
 /**
  * The token is in the metadata, as for every call.
@@ -64,14 +64,14 @@ export type RevokeCertificatesRequest = Message<"keelson.v1.RevokeCertificatesRe
   serial: string;
 
   /**
-   * The user whose generation is raised, above its present one and those of its connected certificates.
+   * The user whose certificates below `generation` are revoked.
    *
    * @generated from field: string user = 2;
    */
   user: string;
 
   /**
-   * With `user`, the lowest generation to raise it to. At most 1,000,000.
+   * Required with `user`: the lowest generation that stays valid, from 1 to 999,999,999.
    *
    * @generated from field: uint32 generation = 3;
    */
@@ -95,16 +95,27 @@ export type RevokeCertificatesResponse = Message<"keelson.v1.RevokeCertificatesR
   header?: ResponseHeader | undefined;
 
   /**
+   * What is now in force. A user's generation is never lowered, so it can exceed the request's.
+   *
    * @generated from field: keelson.v1.Revocation revocation = 2;
    */
   revocation?: Revocation | undefined;
 
   /**
-   * The names of the members that have not confirmed it. Each enforces it once it has caught up.
+   * The names of the members that have not confirmed it. Each enforces it once it has caught up, unless it is also in
+   * `unknown_members`.
    *
    * @generated from field: repeated string unconfirmed_members = 3;
    */
   unconfirmedMembers: string[];
+
+  /**
+   * The names of the members whose release is unknown, since they have not connected to the responding member since it
+   * started. One that runs etcd or a release without this method accepts the revoked certificates.
+   *
+   * @generated from field: repeated string unknown_members = 4;
+   */
+  unknownMembers: string[];
 };
 
 /**
@@ -212,8 +223,8 @@ export const Auth: GenService<{
     output: typeof LogoutResponseSchema;
   },
   /**
-   * Revokes one client certificate, or all that a user has been issued so far. Members refuse them from then on, and
-   * close their connections within seconds. It needs the root role.
+   * Revokes one client certificate, or those of a user below a generation. Members refuse them from then on, and
+   * close their connections within seconds. It needs the root role, and has no effect when it is repeated.
    *
    * It fails with FAILED_PRECONDITION, and changes nothing, while a member runs etcd or a release without this method.
    *

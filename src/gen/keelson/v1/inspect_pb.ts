@@ -1899,7 +1899,8 @@ export const LoadSchema: GenMessage<Load> = /*@__PURE__*/
  */
 export type ClientsRequest = Message<"keelson.v1.ClientsRequest"> & {
   /**
-   * If set, lists only the connections of this IP address, or those of this user or certificate name and the shared ones.
+   * If set, lists only the connections of this IP address, or those of this user, certificate name or serial number and
+   * the shared ones.
    *
    * @generated from field: string filter = 1;
    */
@@ -1932,7 +1933,7 @@ export type ClientsResponse = Message<"keelson.v1.ClientsResponse"> & {
   unheardMembers: string[];
 
   /**
-   * The revocations that the responding member knows. With a filter, only that of this user.
+   * The revocations that the responding member knows. With a filter, only that of this user or serial number.
    *
    * @generated from field: repeated keelson.v1.Revocation revocations = 3;
    */
