@@ -22,7 +22,7 @@ export const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> 
     BOLT_WRITE_SIZE: 128 * KIB,
     UNCHECKED_SIZE_MAX: KIB,
   },
-  "src/state/mvcc/": { SLAB_SIZE: 16 * KIB, HISTORY_CHUNK_ROWS: 256, OUTDATED_SIZE_MAX: 32 * KIB },
+  "src/state/mvcc/": { HISTORY_CHUNK_ROWS: 256, OUTDATED_SIZE_MAX: 32 * KIB },
   "src/member/": {
     RESERVE_SIZE: 300_000,
     RUNTIME_SIZE: 250_000,
@@ -44,7 +44,12 @@ export const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> 
     SERIES_DAY_COUNT: 8,
   },
   "src/replication/": { APPEND_SIZE: 4 * KIB, ENTRY_MEMORY_SIZE: 16 },
-  "src/base/": { FILE_READ_SIZE: 64 * KIB, BACKUP_RETRY_MS_MAX: 4000, SHORT_RETENTION_GRACE_MS: 20_000 },
+  "src/base/": {
+    SLAB_SIZE: 16 * KIB,
+    FILE_READ_SIZE: 64 * KIB,
+    BACKUP_RETRY_MS_MAX: 4000,
+    SHORT_RETENTION_GRACE_MS: 20_000,
+  },
   "src/cluster/raft/": { RAFT_MESSAGE_SIZE_MAX: 32 * KIB },
   "src/cluster/autopilot/": { UNSTARTED_REMOVAL_MS: 20_000 },
   // In proportion to the heartbeat interval. Reports take most of a seed's CPU time.
