@@ -13,11 +13,6 @@ import { type Watcher, WatcherState } from "./watcher.ts";
  * but only when it is sent.
  */
 const WATCH_LOADED_SIZE_MAX = 64 << 20;
-/**
- * From this size on, a watcher that catches up alone gets no block. No other watcher would share it, and allocating and
- * filling it takes 3% of the core thread under Kubernetes' load.
- */
-const WATCH_UNSHARED_SIZE_MIN = 8 << 10;
 
 /** All watchers, counted and indexed by key, and the changes from one of their states to another. */
 export class Registry {
@@ -103,20 +98,12 @@ export class Registry {
     if (batch.eventCount(selection, mark) === 0) return true;
     if (!client.outbox.hasRoom) return false;
     watcher.isProgressDue = false;
-    const response = this.#isEncodedWhenSent(watcher, batch, batch.size(selection, mark))
+    const isLarge = batch.size(selection, mark) > WATCH_BLOCK_SIZE_MAX ||
+      (this.history.loadedSize > WATCH_LOADED_SIZE_MAX && !batch.isInMemory(this.history, selection));
+    const response = isLarge
       ? new LargeResponse(this.history, this.openMessages, watcher, batch, mark, revision, cache)
       : batch.block(this.history, selection, mark, revision, cache);
     client.outbox.push(response, watcher);
     return true;
-  }
-
-  /** Whether a response of `size` bytes is copied from the store straight to its transport, instead of into a block. */
-  #isEncodedWhenSent({ interest, selection, state }: Watcher, batch: Batch, size: number): boolean {
-    if (size > WATCH_BLOCK_SIZE_MAX) return true;
-    // A synced watcher gets a block, which no compaction can take from it.
-    const isUnshared = size >= WATCH_UNSHARED_SIZE_MIN && interest.watcherCount === 1 && state === WatcherState.SWEPT;
-    const isLoadedFull = this.history.loadedSize > WATCH_LOADED_SIZE_MAX;
-    if (!isUnshared && !isLoadedFull) return false;
-    return batch.isInMemory(this.history, selection) ? isUnshared : isLoadedFull;
   }
 }

@@ -7,7 +7,7 @@ import { CompactedError } from "../../../src/state/mvcc/mod.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "../../../src/state/watch/limits.ts";
 import type { WatchBody } from "../../../src/state/watch/mod.ts";
 import { WATCH_COPIED_SIZE_MAX } from "../../../src/state/watch/open_messages.ts";
-import { type Client, readBody, responseText, World } from "./world.ts";
+import { type Client, responseText, World } from "./world.ts";
 
 const LARGE = "x".repeat(WATCH_BLOCK_SIZE_MAX);
 
@@ -149,28 +149,13 @@ test("watchers of the same events share a copy, and a message fails only while i
   expect(overtake("c", 1)[0].finish()).toBe("0@6 c=x:6");
 });
 
-test.each([
-  ["alone reads them from the store", 1, false],
-  ["beside another shares a block of them", 2, true],
-])("a watcher that catches up on a few kilobytes of events %s", (_, watcherCount, isBlock) => {
+test("a watcher that catches up keeps its queued events through a compaction, if they fit into a block", () => {
   const world = new World();
-  const revision = world.put("a", "x".repeat(9000));
-  const clients = Array.from({ length: watcherCount }, () => pausedClient(world, "a", { startRevision: revision }));
-  world.settle();
-  for (const { stream } of clients) {
-    const message = stream.next()!;
-    expect(message instanceof Uint8Array).toBe(isBlock);
-    const { events } = fromBinary(WatchResponseSchema, message instanceof Uint8Array ? message : readBody(message));
-    expect(events.map(({ kv }) => Buffer.from(kv!.value).toString())).toEqual(["x".repeat(9000)]);
-  }
-});
-
-test("a synced watcher keeps a queued event of a few kilobytes through a compaction", () => {
-  const world = new World();
-  const client = pausedClient(world, "a");
-  world.put("a", "x".repeat(9000));
+  const revision = world.put("a", "x".repeat(20_000));
   world.put("a", "y");
+  const client = pausedClient(world, "a", { startRevision: revision });
+  world.settle();
   compactAll(world);
-  const { events } = fromBinary(WatchResponseSchema, client.stream.next() as Uint8Array);
-  expect(events[0].kv!.value).toHaveLength(9000);
+  const { events, canceled } = fromBinary(WatchResponseSchema, client.stream.next() as Uint8Array);
+  expect([canceled, events.map(({ kv }) => kv!.value.length)]).toEqual([false, [20_000, 1]]);
 });
