@@ -41,7 +41,8 @@ class Cluster {
     const status = async (waitMs: number) => {
       const own = await source.status(waitMs);
       const members = { peerUrls: [], memberIds: [own.memberId.toString(16), ...this.followerIds] };
-      return { ...own, memberId: own.isLeader ? own.memberId : BigInt(position + 1), members };
+      const memberNames = { 2: "second", 3: "" };
+      return { ...own, memberId: own.isLeader ? own.memberId : BigInt(position + 1), members, memberNames };
     };
     const machine: Machine = {
       file,
@@ -157,7 +158,7 @@ test("no object has the new key until every member has it, and then all get it",
   cluster.boot(1, [OLD]);
   cluster.machines[0].file = [OLD, NEW];
   await cluster.pass(8);
-  expect(cluster.warning()).toMatch(/waits to rotate .* these members lack: 2, 3$/);
+  expect(cluster.warning()).toMatch(/waits to rotate .* these members lack: second, 3$/);
   expect((await cluster.usage(OLD, NEW))[1]).toContain("begins once the archivers of all members have it");
   // One member takes the key back before the last one gets it.
   cluster.machines[1].file = [OLD, NEW];
@@ -165,7 +166,7 @@ test("no object has the new key until every member has it, and then all get it",
   cluster.machines[1].file = [OLD];
   cluster.boot(2, [OLD, NEW]);
   await cluster.pass(8);
-  expect(cluster.warning()).toMatch(/lack: 2$/);
+  expect(cluster.warning()).toMatch(/lack: second$/);
   expect(await cluster.namesWith(NEW)).toEqual([]);
 
   cluster.machines[1].file = [OLD, NEW];

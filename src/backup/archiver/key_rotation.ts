@@ -168,12 +168,12 @@ export class KeyRotation {
       const error = "the cluster's members cannot be listed without a quorum, or through a gRPC proxy";
       return condition("BACKUP_ROTATION_FAILING", { error });
     }
-    const memberIds: string[] = [];
+    const members: string[] = [];
     for (const id of status.members.memberIds) {
       const name = announcementsOf(run.cluster, id) + fingerprint;
-      if ((await this.#parts.objects.list(name)).length === 0) memberIds.push(id);
+      if ((await this.#parts.objects.list(name)).length === 0) members.push(status.memberNames?.[id] || id);
     }
-    return memberIds.length === 0 ? undefined : condition("BACKUP_KEY_AWAITED", { fingerprint, memberIds });
+    return members.length === 0 ? undefined : condition("BACKUP_KEY_AWAITED", { fingerprint, members });
   }
 
   /** Runs `work`, and reports the warning that it returns, or its failure. */

@@ -16,6 +16,8 @@ export interface MemberStatus {
   readonly revision: number;
   /** The cluster's members, with hexadecimal IDs; undefined if the member could not list them. */
   readonly members?: { readonly peerUrls: readonly string[]; readonly memberIds: readonly string[] } | undefined;
+  /** The members' names by their hexadecimal IDs. A member that has never started has an empty one. */
+  readonly memberNames?: Readonly<Record<string, string>> | undefined;
   /** Bytes of the database file. */
   readonly databaseSize: number;
   /** The state that a quorum confirmed when the member began to serve, and how long ago. Only Keelson's child gets it. */

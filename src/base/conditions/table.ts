@@ -230,8 +230,8 @@ export const MEMBER_ROWS = {
   ],
   BACKUP_KEY_AWAITED: [
     "warning",
-    "waits to rotate the backup's key to key {fingerprint}, which these members lack: {memberIds}",
-    "add that key as the last line of their --backup-key-file; `member list` shows their names. Each member needs a running archiver of a release after 0.11.0. The old key stays in use until then",
+    "waits to rotate the backup's key to key {fingerprint}, which these members lack: {members}",
+    "if one of them runs 0.11.0, upgrade it first, because that release cannot start with two keys. Then add the key as the last line of their --backup-key-file. Each member needs a running archiver. The old key stays in use until then",
   ],
   BACKUP_ROTATION_FAILING: [
     "warning",

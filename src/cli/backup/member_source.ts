@@ -54,6 +54,7 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
           peerUrls: confirmed.members.flatMap(({ peerURLs }) => peerURLs),
           memberIds: confirmed.members.map(({ ID }) => ID.toString(16)),
         },
+        memberNames: Object.fromEntries(confirmed?.members?.map(({ ID, name }) => [ID.toString(16), name]) ?? []),
         databaseSize: Number(response.dbSize),
       };
     },

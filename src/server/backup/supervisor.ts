@@ -186,6 +186,7 @@ export class BackupSupervisor {
         peerUrls: member.members.flatMap(({ peerUrls }) => peerUrls),
         memberIds: member.members.map(({ id }) => id.toString(16)),
       },
+      memberNames: Object.fromEntries(member.members.map(({ id, name }) => [id.toString(16), name])),
       databaseSize: member.databaseSizes.total,
       start: first && { index: first.index, revision: first.revision, ageMs: systemClock.monotonicMs() - first.ms },
     };

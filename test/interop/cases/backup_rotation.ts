@@ -51,7 +51,7 @@ export const backupRotation: Case = {
     appendFileSync(files[2], newKey);
     await awaitText(
       status,
-      new RegExp(`which these members lack: ${BigInt(await cluster.idOf(released)).toString(16)}\\b`),
+      new RegExp(`which these members lack: ${released.name}\\b`),
     );
     expectMatch("the last release, before the rotation", await backup([RELEASE.path], onlyOld, "verify"), /is sound/);
 
