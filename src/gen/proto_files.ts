@@ -2197,10 +2197,10 @@ message MemberSecretUse {
   repeated string distrusting_addresses = 7;
 }
 
-// The open and closed TLS connections from one address with the same kinds of certificate on both sides. A client whose
-// certificate has been revoked is omitted.
+// The open and closed TLS connections of one user from one address with the same kinds of certificate on both sides. A
+// client whose certificate has been revoked is omitted.
 message RecentClient {
-  // The certificate's common name. Without a certificate, the user of the latest connection, if it had one.
+  // The certificate's common name. Without a certificate, the user, if there is one.
   string name = 1;
   string address = 2;
   // The CA of the certificate. Empty if the client presented none, or one that does not come from a secret.
@@ -2214,6 +2214,10 @@ message RecentClient {
   int64 idle_ms = 7;
   // The CA of the member's certificate, which the client has accepted. Empty if it does not come from a secret.
   string member_ca = 8;
+  // The client's certificate, if its generation is above 0. Only such a one can outlast a revocation of its user.
+  ClientCertificate certificate = 9;
+  // The user who last called on these connections. Empty if there is none, or if the certificate comes from a secret.
+  string user = 10;
 }
 
 message LastRenewalsRequest {

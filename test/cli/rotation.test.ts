@@ -79,6 +79,8 @@ function open(ca: string, more: Partial<Client> = {}): Client {
     name: "app",
     address: "10.0.0.1",
     ca,
+    user: "",
+    certificate: undefined,
     held_cas: [],
     member_ca: "b",
     open_count: 1,

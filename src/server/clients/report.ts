@@ -36,7 +36,7 @@ export function clientsReport(
   };
 }
 
-function certificateOf(
+export function certificateOf(
   summary: CertificateSummary | undefined,
 ): { name: string; serial: string; ca: string; generation?: number; expiryMs: bigint } | undefined {
   if (summary === undefined) return undefined;

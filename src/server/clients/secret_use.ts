@@ -5,19 +5,19 @@ import { systemClock } from "../../io/system/mod.ts";
 import type { SecretUseReport } from "../../member/mod.ts";
 import type { Security } from "../../transport/tls/mod.ts";
 import { type ClientRecord, type RecentClient, RecentClients } from "./recent_clients.ts";
-import { shortened } from "./report.ts";
+import { certificateOf, shortened } from "./report.ts";
 
 export const LISTED_CLIENTS_MAX = 5000;
 
 /**
- * Starts to record a thread's clients, unless the member has no secret. The returned function first loads the secret
+ * Starts to record a thread's clients, unless the member has no TLS. The returned function first loads the secret
  * file, so that a member never reports a secret that one of its threads lacks.
  */
 export function watchSecretUse(
   { connections }: ClientServer,
   security: Security | undefined,
 ): (() => Promise<ClientRecord>) | undefined {
-  if (security?.options.secret === undefined) return undefined;
+  if (security === undefined) return undefined;
   const recent = new RecentClients(systemClock);
   connections.observer = recent.observe;
   return async () => {
@@ -50,6 +50,8 @@ export function secretUseReport(
     clients: listed.map((client) => ({
       ...client,
       name: shortened(client.name),
+      user: shortened(client.user),
+      certificate: certificateOf(client.certificate),
       heldCas: [...client.heldCas],
       openedAgeMs: BigInt(Math.round(client.openedAgeMs)),
       idleMs: BigInt(Math.round(client.idleMs)),

@@ -13,9 +13,9 @@ import { certificatesIn } from "../../../src/transport/tls/pem_files.ts";
 const CA = await DerivedCa.of(new Uint8Array(32), "client");
 const NONE = (): boolean => false;
 
-async function issue(commonName: string, hosts: string[] = []): Promise<Uint8Array[]> {
+async function issue(commonName: string, hosts: string[] = [], generation = 0): Promise<Uint8Array[]> {
   return certificatesIn(
-    (await CA.issue({ commonName, hosts, usages: ["client"], lifetimeMs: 1000 }, 1e12)).certificate,
+    (await CA.issue({ commonName, hosts, generation, usages: ["client"], lifetimeMs: 1000 }, 1e12)).certificate,
   );
 }
 
@@ -47,6 +47,23 @@ test("a client is remembered after it has left, once for all the certificates th
   expect(recent.list(NONE).clients[1]).toMatchObject({ name: "ann", openCount: 0 });
 });
 
+test("users without a certificate at one address are different clients, while connected and afterwards", () => {
+  const { clock, recent, connect } = start();
+  const closers = ["b", "a", "a"].map((user) => (clock.nowMs++, connect("10.0.0.1", [], user)));
+  const listed = () => recent.list(NONE).clients.map((one) => [one.name, one.openCount, one.openedAgeMs]).sort();
+  expect(listed()).toEqual([["a", 2, 0], ["b", 1, 2]]);
+  closers.pop()!();
+  expect(listed()).toEqual([["a", 1, 0], ["b", 1, 2]]);
+  for (const close of closers) close();
+  expect(listed()).toEqual([["a", 0, 0], ["b", 0, 2]]);
+});
+
+test("a later connection does not hide a certificate of a generation above 0", async () => {
+  const { recent, connect } = start();
+  for (const generation of [2, 2, 1, 0]) connect("10.0.0.1", await issue("app", [], generation))();
+  expect(recent.list(NONE).clients.map(({ certificate }) => certificate?.generation)).toEqual([2, 2, 1, undefined]);
+});
+
 test("the record is limited, and says since when it is complete", async () => {
   const { clock, recent, connect } = start();
   const certificates = await issue("cron");
@@ -62,7 +79,7 @@ test("the record is limited, and says since when it is complete", async () => {
 });
 
 test("a full report omits renewed clients first, and says if others are missing", () => {
-  const client = { name: "app", address: "10.0.0.1", heldCas: [], openCount: 1, openedAgeMs: 0, idleMs: 0 };
+  const client = { name: "app", user: "", address: "10.0.0.1", heldCas: [], openCount: 1, openedAgeMs: 0, idleMs: 0 };
   const recordOf = (ca: string, length: number) => ({
     clients: Array.from({ length }, () => ({ ...client, ca, name: ca, memberCa: "old" })),
     forgottenAgeMs: undefined,
@@ -76,7 +93,7 @@ test("a full report omits renewed clients first, and says if others are missing"
 });
 
 test("after the switch, a full report keeps a client's earlier and later connections", () => {
-  const client = { address: "10.0.0.1", ca: "new", heldCas: [], openCount: 1, openedAgeMs: 0, idleMs: 0 };
+  const client = { user: "", address: "10.0.0.1", ca: "new", heldCas: [], openCount: 1, openedAgeMs: 0, idleMs: 0 };
   const clients = [
     ...Array.from({ length: LISTED_CLIENTS_MAX }, () => ({ ...client, name: "other", memberCa: "new" })),
     ...["new", "old"].map((memberCa) => ({ ...client, name: "app", memberCa })),

@@ -1037,6 +1037,8 @@ export const RecentClient = /* @__PURE__ */ schema("RecentClient", () => ({
   opened_age_ms: int64(6),
   idle_ms: int64(7),
   member_ca: string(8),
+  certificate: message(9, () => ClientCertificate),
+  user: string(10),
 }));
 export type RecentClient = Of<typeof RecentClient>;
 
