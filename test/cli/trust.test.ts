@@ -40,6 +40,10 @@ test("cert issue without a cluster says that it could not ask, unless it is give
   const issue = (...args: string[]) => keelson("cert", "issue", "ann", "--force", "--out", path("offline"), ...args);
   expect(await issue()).toMatchObject({ code: 0, error: expect.stringContaining("Warning: could not ask") });
   expect(certificateAt("offline", "ann.crt").generation).toBe(0);
+  expect(await issue("--next-generation")).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("needs the cluster"),
+  });
   expect(await issue("--generation=3")).toMatchObject({ code: 0, error: "" });
   expect(certificateAt("offline", "ann.crt")).toMatchObject({ commonName: "ann", generation: 3 });
   expect((await keelson("cert", "revoke", "--file", path("offline", "ca.crt"))).error).toContain("a CA's certificate");
@@ -80,6 +84,7 @@ test.each([
   [["cert", "revoke", "a", "b"], "exactly one of"],
   [["cert", "revoke", "a", "--serial=1f"], "exactly one of"],
   [["cert", "revoke", ""], "the user is empty"],
+  [["cert", "issue", "a", "--generation=1", "--next-generation"], "either --generation or --next-generation"],
   [["cert", "revoke", "a", "--generation=0"], "between 1 and 999999999"],
   [["cert", "revoke", "--serial=1f", "--generation=1"], "needs a user"],
   [["cert", "revoke", "--serial="], "hexadecimal"],

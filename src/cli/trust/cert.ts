@@ -7,6 +7,7 @@ import { badArguments, ExitCode, failed, type Invocation, readInput } from "../.
 import { commonNamesIn, derivedBundle, DerivedCa, watchSecrets } from "../../transport/tls/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
 import { generationFor } from "./generation.ts";
+import { revokeCommand } from "./revoke_text.ts";
 import { issuingSecret } from "./rotation_file.ts";
 
 /** RFC 5280's limit for a common name. */
@@ -64,6 +65,11 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
   console.out(
     `Issued a certificate for user ${JSON.stringify(user)}${origin}${suffix}, valid until ${until}. Use it with:\n` +
       `  --cacert ${ca.path} --cert ${certificate.path} --key ${key.path}\n`,
+  );
+  if (!flags.boolean("next-generation")) return;
+  console.out(
+    `The earlier certificates are still valid. Issue any others of this user with --generation ${generation}.\n` +
+      `Once all of its clients have the new files, run:\n  ${revokeCommand(user, generation)}\n`,
   );
 }
 

@@ -7,7 +7,8 @@
  * 2. No certificate or key is replaced without --force.
  * 3. The stage of a rotation is recorded in the secret file, and nowhere else.
  *
- * Read in this order: secret, cert, generation, revoke_target, revoke, revoke_text; rotation_file, obstacles, rotate, rotation_text.
+ * Read in this order: secret, cert, generation, seen_certificates, revoke_target, revoke, revoke_text;
+ * rotation_file, obstacles, rotate, rotation_text.
  */
 
 import type { Command, Invocation } from "../../terminal/command_line/mod.ts";
@@ -62,7 +63,10 @@ const CERT: Command = {
   name: "cert",
   group: "Cluster",
   summary: "Issues and revokes client certificates",
-  examples: ["cert issue billing --secret-file secret --out billing"],
+  examples: [
+    "cert issue billing --secret-file secret --out billing",
+    "cert issue billing --next-generation --secret-file secret --out billing --force",
+  ],
   subcommands: [
     {
       name: "ca",
@@ -89,7 +93,12 @@ const CERT: Command = {
       flags: [
         { name: "out", kind: "string", defaultValue: ".", usage: "directory for the files", completes: "file" },
         { name: "lifetime", kind: "duration", defaultValue: YEAR_MS, usage: "how long the certificate is valid" },
-        { name: "generation", kind: "int", usage: "the user's generation, instead of asking the cluster" },
+        { name: "generation", kind: "int", usage: "use this generation, unless the cluster has revoked it" },
+        {
+          name: "next-generation",
+          kind: "bool",
+          usage: "use a new generation, and print the command that revokes the earlier ones",
+        },
         { name: "force", kind: "bool", usage: "replace existing files" },
       ],
       run: async (invocation) => (await import("./cert.ts")).issueCertificate(invocation),

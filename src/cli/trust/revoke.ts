@@ -1,4 +1,4 @@
-/** Implements `cert revoke`. Who is connected decides what it reports, but never what it revokes. */
+/** Implements `cert revoke`. Who has connected decides what it reports, but never what it revokes. */
 
 import { X509Certificate } from "node:crypto";
 import { attempt } from "../../base/errors/attempt.ts";
@@ -13,18 +13,25 @@ import { harmlessJson } from "../../terminal/output/mod.ts";
 import { type Certificate, readCertificate } from "../../transport/tls/mod.ts";
 import { isJson } from "../overview/mod.ts";
 import { readTarget, type SerialTarget, type UserTarget } from "./revoke_target.ts";
-import { type Described, membersText, nameText, serialText, survivorsText, userText } from "./revoke_text.ts";
-
-/** A member may wait this long for peers that do not respond. */
-const PEERS_MS_MAX = 8000;
+import { PEERS_MS_MAX, seenCertificates, unseenText } from "./seen_certificates.ts";
+import {
+  type Described,
+  membersText,
+  nameText,
+  serialText,
+  survivorsText,
+  unchangedSerialText,
+  userText,
+} from "./revoke_text.ts";
 
 interface Outcome {
   readonly response: RevokeCertificatesResponse;
   readonly json: object;
   readonly text: string;
   /** Says which certificates are still valid, although the command was meant to end them. */
-  readonly failure?: string;
-  readonly warning?: string;
+  readonly failure?: string | undefined;
+  /** Whole lines for standard error. */
+  readonly warnings?: string;
 }
 
 export async function revokeCertificate(invocation: Invocation): Promise<void> {
@@ -42,11 +49,11 @@ export async function revokeCertificate(invocation: Invocation): Promise<void> {
     "admin",
   );
   const options = { session: keelson.session, isForced: flags.boolean("force") };
-  const { response, json, text, failure, warning } =
+  const { response, json, text, failure, warnings = "" } =
     await ("user" in target ? revokeUser(target, generation, options) : revokeSerial(target, options));
   const members = { unconfirmedMembers: response.unconfirmed_members, unknownMembers: response.unknown_members };
   console.out(asJson ? `${harmlessJson({ ...json, ...members })}\n` : text);
-  console.error(membersText(response) + (warning === undefined ? "" : `Warning: ${warning}\n`));
+  console.error(membersText(response) + warnings);
   if (failure !== undefined) throw failed(failure);
 }
 
@@ -65,24 +72,21 @@ async function revokeUser(target: UserTarget, current: number, { session, isForc
     if (current === 0) await requireUser(session, user);
   }
   // The list is read first, because afterwards a client could connect with a certificate that was issued just then.
-  const { connections } = await clientsOf(session, user);
+  const record = await session.call(Inspect.secretUse, {}, waitingForPeers(session));
   const request = { user, generation: requested };
   const response = await session.call(KeelsonAuth.revokeCertificates, request, waitingForPeers(session));
   const { generation } = response.revocation!;
-  const survivors = distinct(
-    connections.flatMap(({ user: caller, certificate }) =>
-      certificate !== null && certificate.generation >= generation && [caller, certificate.name].includes(user)
-        ? certificate
-        : []
-    ),
-  );
+  const survivors = distinct(seenCertificates(record, user)).filter(({ generation: own = 0 }) => own >= generation);
   const note = survivors.length === 0 ? undefined : survivorsText(user, survivors);
+  // With --generation, the operator has chosen to keep the newer certificates.
+  const [failure, warning] = target.generation === undefined ? [note, undefined] : [undefined, note];
+  const isChanged = requested > current;
   return {
     response,
-    json: { user, generation, stillValid: survivors },
-    text: userText({ user, requested, generation, isForced }, clusterName(session.settings)),
-    // With --generation, the operator has chosen to keep the newer certificates.
-    ...target.generation === undefined ? { failure: note } : { warning: note },
+    json: { user, generation, isChanged, stillValid: survivors },
+    text: userText({ user, requested, generation, isChanged, isForced }, clusterName(session.settings)),
+    failure,
+    warnings: unseenText(record) + (warning === undefined ? "" : `Warning: ${warning}\n`),
   };
 }
 
@@ -92,7 +96,8 @@ async function revokeSerial(target: SerialTarget, { session, isForced }: Options
   const { connections, refusals, revocations } = await clientsOf(session, serial);
   const seen = [...connections, ...refusals].find(({ certificate }) => certificate?.serial === serial)?.certificate;
   const known = target.certificate ?? seen ?? undefined;
-  if (known === undefined && !isForced && !revocations.some((one) => one.serial === serial)) {
+  const isChanged = !revocations.some((one) => one.serial === serial);
+  if (known === undefined && !isForced && isChanged) {
     throw failed(
       `nothing was revoked, because no connected or recently refused client has the serial ${serial}\n` +
         "It must be whole, hexadecimal, and a client's, not a CA's. If the client is not connected, use --file, " +
@@ -100,10 +105,11 @@ async function revokeSerial(target: SerialTarget, { session, isForced }: Options
     );
   }
   const response = await session.call(KeelsonAuth.revokeCertificates, { serial }, waitingForPeers(session));
+  const cluster = clusterName(session.settings);
   return {
     response,
-    json: { serial, certificate: known === undefined ? null : distinct([known])[0] },
-    text: serialText(serial, known, clusterName(session.settings)),
+    json: { serial, isChanged, certificate: known === undefined ? null : distinct([known])[0] },
+    text: isChanged ? serialText(serial, known, cluster) : unchangedSerialText(serial, cluster),
   };
 }
 

@@ -21,29 +21,45 @@ export function serialText(serial: string, certificate: Described | undefined, c
   return result + repeatText(`--serial ${serial} --force`);
 }
 
+export function unchangedSerialText(serial: string, cluster: string): string {
+  return `Nothing changed: the serial ${serial} was revoked already in ${cluster}\n`;
+}
+
 interface UserRevocation {
   readonly user: string;
   readonly requested: number;
   /** The user's generation now. It exceeds `requested` if the cluster had a higher one already. */
   readonly generation: number;
+  readonly isChanged: boolean;
   readonly isForced: boolean;
 }
 
-export function userText({ user, requested, generation, isForced }: UserRevocation, cluster: string): string {
-  const earlier = generation > requested ? `Those below generation ${generation} were revoked already.\n` : "";
-  return `Revoked the certificates of user ${nameText(user)} below generation ${requested} in ${cluster}\n${earlier}` +
+export function userText(
+  { user, requested, generation, isChanged, isForced }: UserRevocation,
+  cluster: string,
+): string {
+  if (!isChanged) {
+    return `Nothing changed: user ${nameText(user)} already has generation ${generation} in ${cluster}\n` +
+      `Its certificates of generation ${generation} and above are still valid. To replace and revoke those, begin with\n` +
+      `\`keelson cert issue ${shellWord(user)} --next-generation\`.\n`;
+  }
+  return `Revoked the certificates of user ${nameText(user)} below generation ${requested} in ${cluster}\n` +
     `New ones need generation ${generation}. \`keelson cert issue ${shellWord(user)}\` gets that from the cluster;\n` +
     `with your own CA, put generationQualifier=${generation} into the subject.\n` +
     repeatText(`${shellWord(user)} --generation ${requested}${isForced ? " --force" : ""}`);
 }
 
-/** Lists a user's connected certificates that a revocation has left valid, and says how to revoke those too. */
+/** Lists a user's recently used certificates that a revocation has left valid, and says how to revoke those too. */
 export function survivorsText(user: string, survivors: readonly Described[]): string {
   const needed = Math.max(...survivors.map(({ generation = 0 }) => generation)) + 1;
-  const all = needed > GENERATION_MAX ? "" : `, or all with \`cert revoke ${shellWord(user)} --generation ${needed}\``;
-  return `these connected certificates of ${nameText(user)} are still valid:\n` +
+  const all = needed > GENERATION_MAX ? "" : `, or all with \`${revokeCommand(user, needed)}\``;
+  return `these recently used certificates of ${nameText(user)} are still valid:\n` +
     survivors.map((one) => `  ${certificateText(one)}\n`).join("") +
     `If they have leaked, revoke each with --serial${all}.`;
+}
+
+export function revokeCommand(user: string, generation: number): string {
+  return `keelson cert revoke ${shellWord(user)} --generation ${generation}`;
 }
 
 /** Returns the warnings about the members that may still accept what was revoked. */

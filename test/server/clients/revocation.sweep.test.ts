@@ -42,10 +42,13 @@ test.each([0, 2])("with %d front threads, a revoked certificate is closed and re
   const environment = { ETCDCTL_ENDPOINTS: url, ETCDCTL_COMMAND_TIMEOUT: "2m", KEELSON_SECRET_FILE: path("secret") };
   const ctl = (line: string) => runTool(line.split(" "), { program: "keelson", environment });
   const flagsOf = (folder: string): string => `--cert ${path(folder)}/billing.crt --key ${path(folder)}/billing.key`;
-  const issue = async (folder: string, flags = ""): Promise<Files> => {
-    expect(await ctl(`cert issue billing --out ${path(folder)}${flags}`)).toMatchObject({ code: 0, error: "" });
+  const filesIn = (folder: string): Files => {
     const [cert, key] = ["crt", "key"].map((ending) => readFileSync(path(`${folder}/billing.${ending}`), "utf8"));
     return { cert, key };
+  };
+  const issue = async (folder: string, flags = ""): Promise<Files> => {
+    expect(await ctl(`cert issue billing --out ${path(folder)}${flags}`)).toMatchObject({ code: 0, error: "" });
+    return filesIn(folder);
   };
   const isServed = (files: Files): Promise<boolean> =>
     new Promise((resolve) => {
@@ -81,6 +84,7 @@ test.each([0, 2])("with %d front threads, a revoked certificate is closed and re
     }
     expect([await isServed(one), await isServed(other)]).toEqual([false, true]);
     await ofOne.closed;
+    expect((await ctl(`cert revoke --serial ${serial}`)).out).toStartWith("Nothing changed");
 
     // A connected certificate of a higher generation stays valid, which is a failure unless --generation asks for it.
     const partial = await ctl("cert revoke billing");
@@ -89,12 +93,19 @@ test.each([0, 2])("with %d front threads, a revoked certificate is closed and re
     await ofOther.closed;
     const repeated = await ctl("cert revoke billing --generation 1 -w json");
     expect([repeated.code, JSON.parse(repeated.out)])
-      .toMatchObject([0, { generation: 1, stillValid: [{ generation: 4 }] }]);
+      .toMatchObject([0, { generation: 1, isChanged: false, stillValid: [{ generation: 4 }] }]);
     expect((await ctl("clients billing")).out).toMatch(/SERIAL +GENERATION .*\nbilling .* [0-9a-f]{20,} +4 +Keelson/s);
 
     const revoked = JSON.parse((await ctl("cert revoke billing --generation 5 -w json")).out);
     expect(revoked)
-      .toEqual({ user: "billing", generation: 5, stillValid: [], unconfirmedMembers: [], unknownMembers: [] });
+      .toEqual({
+        user: "billing",
+        generation: 5,
+        isChanged: true,
+        stillValid: [],
+        unconfirmedMembers: [],
+        unknownMembers: [],
+      });
     await ofAhead.closed;
     const renewed = await issue("renewed");
     expect([await isServed(other), await isServed(ahead), await isServed(renewed)]).toEqual([false, false, true]);
@@ -115,6 +126,31 @@ test.each([0, 2])("with %d front threads, a revoked certificate is closed and re
     expect(readFileSync(path("audit.log"), "utf8")).toMatch(/RevokeCertificates.*"user":"billing","generation":5/);
     member = await start("second.log");
     expect([await isServed(one), await isServed(other), await isServed(renewed)]).toEqual([false, false, true]);
+
+    // The recipe without an interruption works each time.
+    let leaked = renewed;
+    for (const generation of [6, 7]) {
+      const { out } = await ctl(`cert issue billing --next-generation --force --out ${path("renewed")}`);
+      const command = `cert revoke billing --generation ${generation}`;
+      expect(out).toEndWith(`  keelson ${command}\n`);
+      expect((await ctl(command)).out).toStartWith("Revoked");
+      expect((await ctl(command)).out).toStartWith("Nothing changed");
+      expect([await isServed(leaked), await isServed(filesIn("renewed"))]).toEqual([false, true]);
+      leaked = filesIn("renewed");
+    }
+    expect(await ctl(`cert issue billing --generation 6 --out ${path("stale")}`))
+      .toMatchObject({ code: 1, error: expect.stringContaining("generation 6 is revoked") });
+
+    // A certificate of a higher generation counts after its client has left.
+    await issue("left", " --generation=20");
+    expect((await ctl(`get a ${flagsOf("left")}`)).code).toBe(0);
+    expect(await ctl("cert revoke billing"))
+      .toMatchObject({ code: 1, error: expect.stringContaining("cert revoke billing --generation 21") });
+    expect((await ctl(`cert issue billing --next-generation --out ${path("next")}`)).out).toEndWith(
+      "--generation 21\n",
+    );
+    expect((await ctl(`cert issue billing --force --out ${path("left")}`)).error)
+      .toContain("cert revoke billing --generation 21");
   } finally {
     await member.stop("SIGTERM", 10_000);
     rmSync(directory, { recursive: true });
