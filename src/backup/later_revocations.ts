@@ -4,7 +4,7 @@ import { silentLogger } from "../io/log.ts";
 import { type Permission, REVOCATIONS_ROLE } from "../member/mod.ts";
 import type { LoadParts } from "./database_file.ts";
 import { BackupError } from "./error.ts";
-import { chainOf } from "./ownership.ts";
+import { familyOf, lineOf } from "./ownership.ts";
 import type { Recording } from "./recording.ts";
 import { lastState, replay } from "./replay.ts";
 import type { Target } from "./target.ts";
@@ -17,8 +17,9 @@ export interface LaterRevocations {
 }
 
 /**
- * Reads the end of the recording that is restored, and that of the backup's owner, which may have replaced it. Each state
- * is closed before the next is loaded, so call this before the restore loads its own.
+ * Unites the revocations at the end of each Raft log in the restored cluster's family. They only grow, so it does not
+ * matter which log is the newest. Each state is closed before the next is loaded, so call this before the restore loads
+ * its own.
  */
 export async function laterRevocations(
   all: readonly Recording[],
@@ -26,11 +27,12 @@ export async function laterRevocations(
   target: Target,
   parts: LoadParts,
 ): Promise<LaterRevocations> {
-  const owner = chainOf(all).at(-1);
-  const later = [
-    ...target.kind === "newest" ? [] : [restored],
-    ...owner === undefined || owner.id === restored.id ? [] : [owner],
-  ];
+  const family = familyOf(restored, all);
+  const isContinued = (one: Recording): boolean =>
+    family.some((next) =>
+      next !== one && next.endIndex >= Math.max(1, one.lastIndex) && lineOf(next, all).includes(one)
+    );
+  const later = family.filter((one) => !isContinued(one) && (target.kind !== "newest" || one.id !== restored.id));
   const permissions: Permission[] = [];
   const caveats: string[] = [];
   const noteUnread = ({ id }: Recording, part: string): void =>

@@ -11,7 +11,13 @@
  * restored, and counts as the owner for as long as that one has not grown. Anything else is a question for the operator.
  */
 
-import { descentOf, type Incarnation, isSameIncarnation, type KnownIncarnation } from "../cluster/membership/mod.ts";
+import {
+  descentOf,
+  haveCommonOrigin,
+  type Incarnation,
+  isSameIncarnation,
+  type KnownIncarnation,
+} from "../cluster/membership/mod.ts";
 import type { Origin } from "./format.ts";
 import type { Head } from "./heads.ts";
 import type { TimelineName } from "./names.ts";
@@ -110,6 +116,16 @@ function endedAncestorsOf<T extends Lineage>(all: readonly T[]): T[] {
     descentOf(knownOf(first), knownOf(line.at(-1)!)) !== undefined &&
     line.every(({ endMs }) => endMs > 0 && endMs <= (first.origin?.ms ?? 0));
   return lines.filter((line) => firsts.some((first) => isReplacedBy(first, line))).flat();
+}
+
+/** Returns the timelines of all clusters that restores and recoveries connect with that of `one`, whoever owns the backup. */
+export function familyOf<T extends Lineage>(one: Lineage, all: readonly T[]): T[] {
+  // A set's iterator also visits the items that are added meanwhile.
+  const family = new Set([one]);
+  for (const known of family) {
+    for (const other of all) if (haveCommonOrigin(knownOf(known), knownOf(other))) family.add(other);
+  }
+  return all.filter((other) => family.has(other));
 }
 
 /** The cluster's initial members are the keys of its marks. */

@@ -87,7 +87,12 @@ export function descentOf(descendant: KnownIncarnation, ancestor: KnownIncarnati
 
 /** Whether two incarnations have the same cluster ID, or one may be made from the other, or both from a third. */
 export function areRelated(a: KnownIncarnation, b: KnownIncarnation): boolean {
-  return a.history.clusterId === b.history.clusterId || ancestorIn(a, b) !== undefined ||
+  return a.history.clusterId === b.history.clusterId || haveCommonOrigin(a, b);
+}
+
+/** Like `areRelated`, but two clusters that were only created with the same flags do not count. */
+export function haveCommonOrigin(a: KnownIncarnation, b: KnownIncarnation): boolean {
+  return isSameIncarnation(a.history, b.history) || ancestorIn(a, b) !== undefined ||
     ancestorIn(b, a) !== undefined ||
     a.history.ancestors.some((one) => b.history.ancestors.some((other) => isSameSource(one, other)));
 }

@@ -68,6 +68,7 @@ export {
   areRelated,
   type BackupEnd,
   descentOf,
+  haveCommonOrigin,
   type Incarnation,
   type IncarnationId,
   isIncarnation,

@@ -3,8 +3,9 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { familyOf } from "../../../src/backup/ownership.ts";
 import { Auth } from "../../../src/gen/keelson/v1/auth_pb.ts";
-import { writeStore } from "../../backup/disasters.ts";
+import { restoreBackup, writeStore } from "../../backup/disasters.ts";
 import { BackupWorld } from "../../backup/support.ts";
 import { runTool } from "../tool.ts";
 
@@ -46,6 +47,35 @@ test("a restore from a snapshot says that the file's revocations stay, and that 
   const { logged } = await keelson("snapshot", "restore", file, "--data-dir", join(directory, "restored"));
   expect(logged.at(-1)).toMatchObject({
     level: "warn",
-    message: expect.stringMatching(/in this file stay in force.*revoked after it was written/),
+    message: expect.stringMatching(/in this data stay in force.*revoked after it was written/),
   });
+});
+
+test("a restore keeps the revocations of every cluster that was restored before, whoever owns the backup", async () => {
+  const world = await BackupWorld.start(2);
+  await world.pass(3, 1);
+  const [moment, time] = [world.moments.at(-1)!, new Date(world.wallMs).toISOString()];
+  await world.pass(3, 1);
+  for (const serial of ["3a", "3b"]) {
+    await world.archive(true);
+    await restoreBackup(world, moment, "--to-time", time);
+    await world.pass(1);
+    await world.server.call(Auth.method.revokeCertificates, { serial });
+    await world.pass(4);
+  }
+  await world.archive(true);
+  await world.server.stop();
+  const [store, file] = [writeStore(world, join(directory, "twice")), join(directory, "twice.db")];
+  await keelson("backup", "restore", "--from", store, "--to-time", time, "--output", file);
+  expect(readFileSync(file, "latin1").match(/(?<=keelson:revoked-certificates serial )../g)).toEqual(["3a", "3b"]);
+
+  // A cluster with the same ID but other marks was only created with the same flags.
+  const all = await world.recordings();
+  const marked = (mark: string) => {
+    const history = { clusterId: "f", marks: { a: mark }, ancestors: [] };
+    return { ...all[0], origin: { ...all[0].origin!, history } };
+  };
+  const [one, other] = [marked("1"), marked("2")];
+  expect([all.length, familyOf(all[0], [...all, one]).length]).toEqual([3, 3]);
+  expect(familyOf(one, [...all, one, other])).toEqual([one]);
 });
