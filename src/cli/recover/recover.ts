@@ -25,7 +25,7 @@ import {
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
-import { bumpAbove, stateWriters } from "../utl/mod.ts";
+import { bumpAbove, LATER_REVOCATIONS_WARNING, stateWriters } from "../utl/mod.ts";
 import { archiveOf, WITHOUT_ADVICE } from "./archive.ts";
 import { carryRecords } from "./carried_records.ts";
 import { warnOfOmitted } from "./omitted.ts";
@@ -329,6 +329,7 @@ function describe(findings: Findings): string {
     ...isComplete || findings.hasArchive
       ? []
       : ["A backup may hold those writes: if the cluster has one, run this command with --archive URL."],
+    ...isComplete ? [] : [`Warning: ${LATER_REVOCATIONS_WARNING}.`],
     ...findings.newest > state.revision
       ? [`The backup also has other data, up to revision ${findings.newest}: see \`keelson backup list\`.`]
       : [],

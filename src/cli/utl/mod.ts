@@ -14,7 +14,7 @@
  * file is an error, where etcdutl may end in a panic.
  *
  * Read in this order: commands, schema, database, digest, compaction, rewrite, staging, data_directory; then what the
- * commands do: snapshot_status, hashkv, initial_cluster, kept_id, new_history, file_ancestors,
+ * commands do: snapshot_status, hashkv, initial_cluster, kept_id, new_history, file_ancestors, revocations_warning,
  * restored_member, continuation, source_wal, salvage, snapshot_restore, defrag, schema_version, log_version, migrate; for other
  * commands from_state, snapshot_state.
  */
@@ -31,6 +31,7 @@ export {
   SNAPSHOT_STATUS,
 } from "./commands.ts";
 export { bumpAbove } from "./new_history.ts";
+export { LATER_REVOCATIONS_WARNING } from "./revocations_warning.ts";
 
 /** Other commands write and load states with these modules, which are imported on demand. */
 export const stateWriters = () => import("./from_state.ts");

@@ -29,17 +29,13 @@ import {
   RestoreInterruption,
   writeMember,
 } from "./restored_member.ts";
+import { LATER_REVOCATIONS_WARNING } from "./revocations_warning.ts";
 import { Buckets } from "./rewrite.ts";
 import { refuseRecordedDamage, salvageState } from "./salvage.ts";
 import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
 
 /** Whose defaults apply. Only Keelson's raise the revision unasked: see new_history.ts. */
 type Defaults = "keelson" | "etcdutl";
-
-/** This holds for a saved snapshot, and for a file from `backup restore`, which has its backup's newest revocations. */
-const LATER_REVOCATIONS_WARNING = "the revocations of certificates in this file stay in force, but it cannot know of " +
-  "any that were revoked after it was written; for those, run the command that `keelson cert revoke` printed for " +
-  "repeating it, which changes nothing if the file has the revocation";
 
 export async function restoreSnapshot(
   invocation: Invocation,

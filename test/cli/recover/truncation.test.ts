@@ -53,7 +53,7 @@ test.each([1, 3])("one of %d members is recovered only with --to-last-readable",
 
   // A run that is not confirmed must not repair the WAL, on which the member would then start.
   const report = await keelson("recover", "--data-dir", data, "--to-last-readable");
-  expect(report.out).toMatch(/May be lost: .*Nothing was changed/s);
+  expect(report.out).toMatch(/May be lost: .*revoked after it was written.*Nothing was changed/s);
   expect(report.error).toContain("was cut short");
   expect(readFileSync(segment)).toEqual(cut);
 
