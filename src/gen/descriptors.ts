@@ -414,6 +414,8 @@ export {
   ClientsResponseSchema,
   type MemberClients,
   MemberClientsSchema,
+  type PeerAdmission,
+  PeerAdmissionSchema,
   type ConnectionGroup,
   ConnectionGroupSchema,
   type RefusedConnections,

@@ -2124,6 +2124,21 @@ message MemberClients {
   bool is_partial = 4;
   // The refusals of the last hour, newest first, and at most 100.
   repeated RefusedConnections refusals = 5;
+  // Set only with a filter, if the peer port trusts a CA other than the secret's, and its CRL does not list the filter.
+  PeerAdmission peer_admission = 6;
+}
+
+// The certificates that a member's peer port accepts. That port ignores the cluster's revocations.
+message PeerAdmission {
+  // Whether it trusts a CA of the client port, or one that has issued such a CA or was issued by it.
+  bool shares_ca = 1;
+  // The common names of its CAs, apart from the names of the client port's.
+  repeated string peer_only_cas = 2;
+  // The values of --peer-cert-allowed-cn and --peer-cert-allowed-hostname.
+  repeated string common_names = 3;
+  repeated string host_names = 4;
+  // Whether the user of a client's certificate is its common name.
+  bool is_user_common_name = 5;
 }
 
 // The open connections that agree in all of these fields.

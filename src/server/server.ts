@@ -60,6 +60,7 @@ import { BackupLookout, type BackupSupervisor, startBackup } from "./backup/mod.
 import { type BackupSettings, chooseValueCacheSize, type Config, type LiveConfig } from "../config/mod.ts";
 import { consoleFiles, consoleSetting } from "./console_page.ts";
 import { ClientPort } from "./client_port.ts";
+import { peerAdmission } from "./clients/peer_admission.ts";
 import { RecentRefusals } from "./clients/refusals.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
 import { startClusterCheck, startPromotion } from "./join/mod.ts";
@@ -236,7 +237,10 @@ export async function startServer(
           ...config.doubts.map((doubt) => doubtCondition(doubt, systemClock.monotonicMs() - startMs)),
         ];
       },
-      clients: (filter) => front!.clients(filter),
+      clients: async (filter) => ({
+        ...await front!.clients(filter),
+        peerAdmission: peerAdmission(filter, security.peer, security.client),
+      }),
       secretUse: (ca) => front!.secretUse(ca, security.peer),
       live,
       security: security.peer,

@@ -7,7 +7,7 @@
  * 2. No certificate or key is replaced without --force.
  * 3. The stage of a rotation is recorded in the secret file, and nowhere else.
  *
- * Read in this order: secret, cert, generation, seen_certificates, revoke_target, revoke, revoke_text;
+ * Read in this order: secret, cert, generation, seen_certificates, revoke_target, revoke, revoke_peers, revoke_text;
  * rotation_file, obstacles, rotate, rotation_text.
  */
 

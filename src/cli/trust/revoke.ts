@@ -4,7 +4,12 @@ import { X509Certificate } from "node:crypto";
 import { attempt } from "../../base/errors/attempt.ts";
 import { SECRET_GENERATION } from "../../base/tls/revocations.ts";
 import { type ClientListing, clientListing } from "../../client/inspect/mod.ts";
-import { Inspect, KeelsonAuth, type RevokeCertificatesResponse } from "../../client/messages/mod.ts";
+import {
+  Inspect,
+  KeelsonAuth,
+  type MemberClients,
+  type RevokeCertificatesResponse,
+} from "../../client/messages/mod.ts";
 import type { CallOptions } from "../../client/mod.ts";
 import { clusterName, KeelsonEndpoints, openSession, type Session } from "../../connection/mod.ts";
 import { timeoutSignal } from "../../io/system/clock/mod.ts";
@@ -12,6 +17,7 @@ import { ExitCode, failed, type Invocation } from "../../terminal/command_line/m
 import { harmlessJson } from "../../terminal/output/mod.ts";
 import { type Certificate, readCertificate } from "../../transport/tls/mod.ts";
 import { isJson } from "../overview/mod.ts";
+import { type OpenPeerPorts, openPeerPorts } from "./revoke_peers.ts";
 import { readTarget, type SerialTarget, type UserTarget } from "./revoke_target.ts";
 import { PEERS_MS_MAX, seenCertificates, unseenText } from "./seen_certificates.ts";
 import {
@@ -28,6 +34,7 @@ interface Outcome {
   readonly response: RevokeCertificatesResponse;
   readonly json: object;
   readonly text: string;
+  readonly peerPorts: OpenPeerPorts;
   /** Says which certificates are still valid, although the command was meant to end them. */
   readonly failure?: string | undefined;
   /** Whole lines for standard error. */
@@ -49,12 +56,13 @@ export async function revokeCertificate(invocation: Invocation): Promise<void> {
     "admin",
   );
   const options = { session: keelson.session, isForced: flags.boolean("force") };
-  const { response, json, text, failure, warnings = "" } =
+  const { response, json, text, peerPorts, failure, warnings = "" } =
     await ("user" in target ? revokeUser(target, generation, options) : revokeSerial(target, options));
   const members = { unconfirmedMembers: response.unconfirmed_members, unknownMembers: response.unknown_members };
-  console.out(asJson ? `${harmlessJson({ ...json, ...members })}\n` : text);
+  console.out(asJson ? `${harmlessJson({ ...json, ...members, openPeerPorts: peerPorts.names })}\n` : text);
   console.error(membersText(response) + warnings);
-  if (failure !== undefined) throw failed(failure);
+  const failures = [failure, peerPorts.failure].filter((one) => one !== undefined);
+  if (failures.length > 0) throw failed(failures.join("\nAlso, "));
 }
 
 interface Options {
@@ -72,7 +80,10 @@ async function revokeUser(target: UserTarget, current: number, { session, isForc
     if (current === 0) await requireUser(session, user);
   }
   // The list is read first, because afterwards a client could connect with a certificate that was issued just then.
-  const record = await session.call(Inspect.secretUse, {}, waitingForPeers(session));
+  const [record, { reports }] = await Promise.all([
+    session.call(Inspect.secretUse, {}, waitingForPeers(session)),
+    clientsOf(session, user),
+  ]);
   const request = { user, generation: requested };
   const response = await session.call(KeelsonAuth.revokeCertificates, request, waitingForPeers(session));
   const { generation } = response.revocation!;
@@ -83,6 +94,7 @@ async function revokeUser(target: UserTarget, current: number, { session, isForc
   const isChanged = requested > current;
   return {
     response,
+    peerPorts: openPeerPorts(reports, { user }),
     json: { user, generation, isChanged, stillValid: survivors },
     text: userText({ user, requested, generation, isChanged, isForced }, clusterName(session.settings)),
     failure,
@@ -93,7 +105,7 @@ async function revokeUser(target: UserTarget, current: number, { session, isForc
 async function revokeSerial(target: SerialTarget, { session, isForced }: Options): Promise<Outcome> {
   const { serial } = target;
   if (!isForced) refuseOwnCertificate(session, (own) => own.serialNumber === serial);
-  const { connections, refusals, revocations } = await clientsOf(session, serial);
+  const { connections, refusals, revocations, reports } = await clientsOf(session, serial);
   const seen = [...connections, ...refusals].find(({ certificate }) => certificate?.serial === serial)?.certificate;
   const known = target.certificate ?? seen ?? undefined;
   const isChanged = !revocations.some((one) => one.serial === serial);
@@ -108,6 +120,7 @@ async function revokeSerial(target: SerialTarget, { session, isForced }: Options
   const cluster = clusterName(session.settings);
   return {
     response,
+    peerPorts: openPeerPorts(reports, { certificate: known, parsed: target.certificate?.parsed }),
     json: { serial, isChanged, certificate: known === undefined ? null : distinct([known])[0] },
     text: isChanged ? serialText(serial, known, cluster) : unchangedSerialText(serial, cluster),
   };
@@ -129,8 +142,12 @@ async function requireUser(session: Session, name: string): Promise<void> {
   );
 }
 
-async function clientsOf(session: Session, filter: string): Promise<ClientListing> {
-  return clientListing(await session.call(Inspect.clients, { filter }, waitingForPeers(session)));
+async function clientsOf(
+  session: Session,
+  filter: string,
+): Promise<ClientListing & { readonly reports: readonly MemberClients[] }> {
+  const response = await session.call(Inspect.clients, { filter }, waitingForPeers(session));
+  return { ...clientListing(response), reports: response.members };
 }
 
 function waitingForPeers({ settings }: Session): CallOptions {

@@ -6,7 +6,12 @@ import { attempt } from "../../base/errors/attempt.ts";
 import { pemBlocksIn } from "../../base/tls/pem.ts";
 import { parseSerial } from "../../base/tls/revocations.ts";
 import { badArguments, ExitCode, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
-import { type CertificateSummary, summarizeCertificate } from "../../transport/tls/mod.ts";
+import {
+  type Certificate,
+  type CertificateSummary,
+  readCertificate,
+  summarizeCertificate,
+} from "../../transport/tls/mod.ts";
 import { chosenGeneration } from "./generation.ts";
 
 export interface UserTarget {
@@ -15,10 +20,14 @@ export interface UserTarget {
   readonly generation: number | undefined;
 }
 
+interface Leaf extends CertificateSummary {
+  readonly parsed: Certificate;
+}
+
 export interface SerialTarget {
   readonly serial: string;
   /** The certificate in --file. */
-  readonly certificate?: CertificateSummary;
+  readonly certificate?: Leaf;
 }
 
 /** Throws a CommandError. */
@@ -37,7 +46,7 @@ export function readTarget({ flags, arguments: users }: Invocation): UserTarget 
 }
 
 /** Returns the only certificate of a file, in PEM or DER, that is not a CA's. */
-function leafIn(path: string): CertificateSummary {
+function leafIn(path: string): Leaf {
   const bytes = readInput(() => readFileSync(path), ExitCode.BAD_ARGUMENTS);
   const blocks = pemBlocksIn(bytes.toString("latin1")).filter(({ label }) => label.endsWith("CERTIFICATE"));
   const certificates = (blocks.length === 0 ? [bytes] : blocks.map(({ der }) => der)).map((der) => {
@@ -45,7 +54,10 @@ function leafIn(path: string): CertificateSummary {
     if (certificate === undefined) throw badArguments(`--file ${path} holds no certificate, or a damaged one`);
     return certificate;
   });
-  const leaves = certificates.filter(({ ca }) => !ca).map(({ raw }) => summarizeCertificate(raw));
+  const leaves = certificates.filter(({ ca }) => !ca).map(({ raw }) => ({
+    ...summarizeCertificate(raw),
+    parsed: readCertificate(raw),
+  }));
   if (leaves.length === 0) {
     throw badArguments(
       `--file ${path} is a CA's certificate: to end a CA, rotate the secret or remove it from the bundle`,

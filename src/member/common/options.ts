@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { MemberClientsSchema, MemberSecretUseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import type { MemberClients, MemberClientsSchema, MemberSecretUseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Crypto } from "../../io/crypto.ts";
@@ -15,7 +15,7 @@ import type { Transport } from "../../cluster/peer/mod.ts";
 import type { ProcessStatistics } from "./process_statistics.ts";
 
 /** A member's connections and recent refusals. */
-export type ClientsReport = MessageInitShape<typeof MemberClientsSchema>;
+export type ClientsReport = Exclude<MessageInitShape<typeof MemberClientsSchema>, MemberClients>;
 
 /** A member's secrets and recent TLS clients. */
 export type SecretUseReport = MessageInitShape<typeof MemberSecretUseSchema>;

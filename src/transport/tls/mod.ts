@@ -45,6 +45,7 @@ export { type RefusedHandshake, Security, type SecurityOptions, type TlsContents
 export { caFingerprintOf, derivedBundle, DerivedCa } from "./derived_ca.ts";
 export { isDerivedCaName } from "../../base/tls/ca_name.ts";
 export { heldCasOf } from "./held_cas.ts";
+export { isForHost } from "./host_names.ts";
 export {
   exposureOf,
   newSecret,

@@ -281,6 +281,17 @@ export class Security {
     }
   }
 
+  /** Returns whether the CRL file lists a serial number. */
+  listsInCrl(serial: string): boolean {
+    return this.#revoked?.current.has(serial) ?? false;
+  }
+
+  /** Returns the CAs, in DER, whose certificates a listening socket accepts, apart from those of a secret. */
+  givenCas(): Uint8Array[] {
+    const usesSystem = this.#bundle === undefined && this.#requiresCertificate;
+    return certificatesIn(usesSystem ? this.#ofSystem() : this.#caBundle?.current.bundle ?? "");
+  }
+
   /** From now on the certificates of other servers must be for `name`, whichever host is called. */
   expectServerName(name: string): void {
     this.#serverName = name;

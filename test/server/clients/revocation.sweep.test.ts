@@ -105,6 +105,7 @@ test.each([0, 2])("with %d front threads, a revoked certificate is closed and re
         stillValid: [],
         unconfirmedMembers: [],
         unknownMembers: [],
+        openPeerPorts: [],
       });
     await ofAhead.closed;
     const renewed = await issue("renewed");

@@ -974,6 +974,7 @@ export const MemberClients = /* @__PURE__ */ schema("MemberClients", () => ({
   connection_count: uint32(3),
   is_partial: bool(4),
   refusals: repeated(message(5, () => RefusedConnections)),
+  peer_admission: message(6, () => PeerAdmission),
 }));
 export type MemberClients = Of<typeof MemberClients>;
 
@@ -1005,6 +1006,15 @@ export const RefusedConnections = /* @__PURE__ */ schema("RefusedConnections", (
   time_ms: int64(5),
 }));
 export type RefusedConnections = Of<typeof RefusedConnections>;
+
+export const PeerAdmission = /* @__PURE__ */ schema("PeerAdmission", () => ({
+  shares_ca: bool(1),
+  peer_only_cas: repeated(string(2)),
+  common_names: repeated(string(3)),
+  host_names: repeated(string(4)),
+  is_user_common_name: bool(5),
+}));
+export type PeerAdmission = Of<typeof PeerAdmission>;
 
 export const SecretUseRequest = /* @__PURE__ */ schema("SecretUseRequest", () => ({
   ca: string(1),
