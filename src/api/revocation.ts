@@ -1,10 +1,14 @@
-/** Implements keelson.v1.Auth/RevokeCertificates. The members' client ports enforce what it records. */
+/** Implements the methods of keelson.v1.Auth on certificates. The members' client ports enforce what they record. */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { utf8 } from "../base/bytes.ts";
 import { GENERATION_MAX, parseSerial } from "../base/tls/revocations.ts";
 import { nameOf } from "../cluster/membership/mod.ts";
-import type { RevokeCertificatesRequest, RevokeCertificatesResponseSchema } from "../gen/keelson/v1/auth_pb.ts";
+import type {
+  CertificateGenerationRequest,
+  RevokeCertificatesRequest,
+  RevokeCertificatesResponseSchema,
+} from "../gen/keelson/v1/auth_pb.ts";
 import { type Clock, sleep } from "../io/clock.ts";
 import { ChangeError, type Member, NAME_SIZE_MAX } from "../member/mod.ts";
 import { ownError } from "../transport/rpc/call/mod.ts";
@@ -27,14 +31,34 @@ export async function revokeCertificates(
   if (problem !== undefined) throw ownError("REVOCATION_INVALID", { detail: problem });
   const ignoring = host.member.membersIgnoringRevocations;
   if (ignoring.length > 0) throw ownError("REVOCATION_NEEDS_UPGRADE", { detail: ignoring.join(", ") });
-  const revocation = await record(request, host.member).catch((error: unknown) => {
-    throw error instanceof ChangeError ? fromRead(error.reason) : error;
-  });
+  const revocation = await record(request, host.member).catch(throwAsStatus);
   const unconfirmed = await unconfirmedMembers(host);
   return { revocation, unconfirmedMembers: unconfirmed, unknownMembers: host.member.membersOfUnknownRelease };
 }
 
-function problemOf({ serial, user, generation }: RevokeCertificatesRequest): string | undefined {
+/** The member must have caught up. */
+export async function certificateGeneration(
+  { user, issuedGeneration }: CertificateGenerationRequest,
+  { revokedCertificates }: Member,
+): Promise<{ generation: number; highestGeneration: number }> {
+  if (issuedGeneration > 0) {
+    const problem = problemOf({ serial: "", user, generation: issuedGeneration });
+    if (problem !== undefined) throw ownError("REVOCATION_INVALID", { detail: problem });
+    await revokedCertificates.recordIssued(user, issuedGeneration).catch(throwAsStatus);
+  }
+  return {
+    generation: revokedCertificates.generationOf(user),
+    highestGeneration: revokedCertificates.highestGenerationOf(user),
+  };
+}
+
+function throwAsStatus(error: unknown): never {
+  throw error instanceof ChangeError ? fromRead(error.reason) : error;
+}
+
+function problemOf(
+  { serial, user, generation }: Pick<RevokeCertificatesRequest, "serial" | "user" | "generation">,
+): string | undefined {
   if ((serial === "") === (user === "")) return "name either a serial number or a user";
   if (utf8(user).length > NAME_SIZE_MAX) return `a user name has at most ${NAME_SIZE_MAX} bytes`;
   if (serial === "") {

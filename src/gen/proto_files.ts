@@ -1313,7 +1313,8 @@ service Auth {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // Returns the generation that a new certificate of a user needs. The read is linearizable, and needs the root role.
+  // Returns the generation that a new certificate of a user needs, and can record that one of a higher generation is
+  // issued. The read is linearizable, and needs the root role.
   rpc CertificateGeneration(CertificateGenerationRequest) returns (CertificateGenerationResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
@@ -1362,12 +1363,16 @@ message Revocation {
 message CertificateGenerationRequest {
   // The user, who need not exist.
   string user = 1;
+  // If this exceeds the user's \`highest_generation\`, it becomes that. It revokes nothing. At most 999,999,999.
+  uint32 issued_generation = 2;
 }
 
 message CertificateGenerationResponse {
   etcdserverpb.ResponseHeader header = 1;
   // 0 if the user's certificates were never revoked.
   uint32 generation = 2;
+  // The higher of \`generation\` and every \`issued_generation\` so far. A revocation of all certificates must exceed it.
+  uint32 highest_generation = 3;
 }
 `,
   "keelson/v1/idempotency.proto": `// Recognizing a write that a browser has resent through another gRPC proxy.

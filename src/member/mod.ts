@@ -95,6 +95,7 @@ export {
   type DeclaredPermission,
   type DeclaredRole,
   EMPTY_LEDGER,
+  isRevocation,
   type Item,
   type Ledger,
   LEDGER_PATH,

@@ -23,7 +23,7 @@ import { fromApply, fromLogin, fromMember } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import type { PendingResponse } from "../pending_response.ts";
-import { revokeCertificates } from "../revocation.ts";
+import { certificateGeneration, revokeCertificates } from "../revocation.ts";
 import { replicate, responseOf, resultOf, type WriteContext } from "../writes/mod.ts";
 
 /** Bytes that a waiting login holds besides its request. */
@@ -246,12 +246,12 @@ export const keelsonAuthService = implement(
     },
     certificateGeneration: {
       access: "admin",
-      effect: "read",
+      effect: "write",
       audit: ({ user }) => ({ about: { user } }),
-      async handle({ user }, { member, facade, call }) {
+      async handle(request, { member, facade, call }) {
         const unreadable = await facade.access.catchUp(call);
         if (unreadable !== undefined) throw fromMember(unreadable);
-        return { generation: member.revokedCertificates.generationOf(user) };
+        return await certificateGeneration(request, member);
       },
     },
   },

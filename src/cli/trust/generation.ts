@@ -58,7 +58,7 @@ export async function generationFor(
     );
     return replaced;
   }
-  if (isNext) return await generationAbove(Math.max(current.generation, replaced), user, settings, invocation);
+  if (isNext) return await generationAbove(Math.max(current.highest_generation, replaced), user, settings, invocation);
   if (current.generation >= replaced) return current.generation;
   console.error(
     `Warning: the user has generation ${current.generation}, but the certificate gets ${replaced}${origin}.\n` +
@@ -69,7 +69,10 @@ export async function generationFor(
   return replaced;
 }
 
-/** Returns a generation above `known`, and above that of every certificate of the user that a member has seen. */
+/**
+ * Returns a generation above `known`, and above that of every certificate of the user that a member has seen. The cluster
+ * records it first, so that a later revocation of all the user's certificates includes this one.
+ */
 async function generationAbove(
   known: number,
   user: string,
@@ -83,6 +86,15 @@ async function generationAbove(
   console.error(unseenText(record));
   const highest = seenCertificates(record, user).reduce((max, { generation = 0 }) => Math.max(max, generation), known);
   if (highest >= GENERATION_MAX) throw failed(`there is no generation above ${GENERATION_MAX}: revoke by --serial`);
+  const recorded = await askAny(
+    settings,
+    KeelsonAuth.certificateGeneration,
+    { user, issued_generation: highest + 1 },
+    0,
+  );
+  if (recorded instanceof EtcdError) {
+    throw failed(`--next-generation needs the cluster: ${unaskedText(settings, recorded)}`);
+  }
   return highest + 1;
 }
 

@@ -5,6 +5,7 @@ import { attempt } from "../../base/errors/attempt.ts";
 import { SECRET_GENERATION } from "../../base/tls/revocations.ts";
 import { type ClientListing, clientListing } from "../../client/inspect/mod.ts";
 import {
+  type CertificateGenerationResponse,
   Inspect,
   KeelsonAuth,
   type MemberClients,
@@ -49,7 +50,7 @@ export async function revokeCertificate(invocation: Invocation): Promise<void> {
   const keelson = new KeelsonEndpoints(all, "list the certificate in --client-crl-file");
   const user = "user" in target ? target.user : "";
   // This read also finds a member that has the method.
-  const { generation } = await keelson.session.checked(
+  const generations = await keelson.session.checked(
     keelson.call((one) => one.caller.call(KeelsonAuth.certificateGeneration, { user }, one.deadline())),
     ExitCode.ERROR,
     undefined,
@@ -57,7 +58,7 @@ export async function revokeCertificate(invocation: Invocation): Promise<void> {
   );
   const options = { session: keelson.session, isForced: flags.boolean("force") };
   const { response, json, text, peerPorts, failure, warnings = "" } =
-    await ("user" in target ? revokeUser(target, generation, options) : revokeSerial(target, options));
+    await ("user" in target ? revokeUser(target, generations, options) : revokeSerial(target, options));
   const members = { unconfirmedMembers: response.unconfirmed_members, unknownMembers: response.unknown_members };
   console.out(asJson ? `${harmlessJson({ ...json, ...members, openPeerPorts: peerPorts.names })}\n` : text);
   console.error(membersText(response) + warnings);
@@ -70,8 +71,12 @@ interface Options {
   readonly isForced: boolean;
 }
 
-async function revokeUser(target: UserTarget, current: number, { session, isForced }: Options): Promise<Outcome> {
-  const { user, generation: requested = current + 1 } = target;
+async function revokeUser(
+  target: UserTarget,
+  { generation: current, highest_generation: highest }: CertificateGenerationResponse,
+  { session, isForced }: Options,
+): Promise<Outcome> {
+  const { user, generation: requested = highest + 1 } = target;
   if (!isForced) {
     refuseOwnCertificate(
       session,

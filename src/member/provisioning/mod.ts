@@ -33,6 +33,6 @@ export {
   type Review,
 } from "./provisioner.ts";
 export type { ProvisioningReport } from "./reconciler.ts";
-export { REVOCATIONS_ROLE, RevokedCertificates } from "./revoked_certificates.ts";
+export { isRevocation, REVOCATIONS_ROLE, RevokedCertificates } from "./revoked_certificates.ts";
 export type { Copy, Standing } from "./standing.ts";
 export { USERS_RECORD_ROLE } from "./users_record.ts";

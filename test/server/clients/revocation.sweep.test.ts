@@ -152,6 +152,12 @@ test.each([0, 2])("with %d front threads, a revoked certificate is closed and re
     );
     expect((await ctl(`cert issue billing --force --out ${path("left")}`)).error)
       .toContain("cert revoke billing --generation 21");
+
+    // The cluster has recorded the next generation, so it is revoked with the others, although it was never used.
+    await member.stop("SIGTERM", 10_000);
+    member = await start("third.log");
+    expect(await ctl("cert revoke billing")).toMatchObject({ code: 0, out: expect.stringContaining("generation 22") });
+    expect(await isServed(filesIn("next"))).toBe(false);
   } finally {
     await member.stop("SIGTERM", 10_000);
     rmSync(directory, { recursive: true });

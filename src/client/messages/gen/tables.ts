@@ -577,12 +577,14 @@ export type Revocation = Of<typeof Revocation>;
 
 export const CertificateGenerationRequest = /* @__PURE__ */ schema("CertificateGenerationRequest", () => ({
   user: string(1),
+  issued_generation: uint32(2),
 }));
 export type CertificateGenerationRequest = Of<typeof CertificateGenerationRequest>;
 
 export const CertificateGenerationResponse = /* @__PURE__ */ schema("CertificateGenerationResponse", () => ({
   header: message(1, () => ResponseHeader),
   generation: uint32(2),
+  highest_generation: uint32(3),
 }));
 export type CertificateGenerationResponse = Of<typeof CertificateGenerationResponse>;
 

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/auth.proto.
  */
 export const file_keelson_v1_auth: GenFile = /*@__PURE__*/
-  fileDesc("ChVrZWVsc29uL3YxL2F1dGgucHJvdG8SCmtlZWxzb24udjEiDwoNTG9nb3V0UmVxdWVzdCI+Cg5Mb2dvdXRSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXIiTQoZUmV2b2tlQ2VydGlmaWNhdGVzUmVxdWVzdBIOCgZzZXJpYWwYASABKAkSDAoEdXNlchgCIAEoCRISCgpnZW5lcmF0aW9uGAMgASgNIqwBChpSZXZva2VDZXJ0aWZpY2F0ZXNSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISKgoKcmV2b2NhdGlvbhgCIAEoCzIWLmtlZWxzb24udjEuUmV2b2NhdGlvbhIbChN1bmNvbmZpcm1lZF9tZW1iZXJzGAMgAygJEhcKD3Vua25vd25fbWVtYmVycxgEIAMoCSI+CgpSZXZvY2F0aW9uEg4KBnNlcmlhbBgBIAEoCRIMCgR1c2VyGAIgASgJEhIKCmdlbmVyYXRpb24YAyABKA0iLAocQ2VydGlmaWNhdGVHZW5lcmF0aW9uUmVxdWVzdBIMCgR1c2VyGAEgASgJImEKHUNlcnRpZmljYXRlR2VuZXJhdGlvblJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchISCgpnZW5lcmF0aW9uGAIgASgNMpoCCgRBdXRoEj8KBkxvZ291dBIZLmtlZWxzb24udjEuTG9nb3V0UmVxdWVzdBoaLmtlZWxzb24udjEuTG9nb3V0UmVzcG9uc2USYwoSUmV2b2tlQ2VydGlmaWNhdGVzEiUua2VlbHNvbi52MS5SZXZva2VDZXJ0aWZpY2F0ZXNSZXF1ZXN0GiYua2VlbHNvbi52MS5SZXZva2VDZXJ0aWZpY2F0ZXNSZXNwb25zZRJsChVDZXJ0aWZpY2F0ZUdlbmVyYXRpb24SKC5rZWVsc29uLnYxLkNlcnRpZmljYXRlR2VuZXJhdGlvblJlcXVlc3QaKS5rZWVsc29uLnYxLkNlcnRpZmljYXRlR2VuZXJhdGlvblJlc3BvbnNlYgZwcm90bzM", [file_etcdserverpb_header]);
+  fileDesc("ChVrZWVsc29uL3YxL2F1dGgucHJvdG8SCmtlZWxzb24udjEiDwoNTG9nb3V0UmVxdWVzdCI+Cg5Mb2dvdXRSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXIiTQoZUmV2b2tlQ2VydGlmaWNhdGVzUmVxdWVzdBIOCgZzZXJpYWwYASABKAkSDAoEdXNlchgCIAEoCRISCgpnZW5lcmF0aW9uGAMgASgNIqwBChpSZXZva2VDZXJ0aWZpY2F0ZXNSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISKgoKcmV2b2NhdGlvbhgCIAEoCzIWLmtlZWxzb24udjEuUmV2b2NhdGlvbhIbChN1bmNvbmZpcm1lZF9tZW1iZXJzGAMgAygJEhcKD3Vua25vd25fbWVtYmVycxgEIAMoCSI+CgpSZXZvY2F0aW9uEg4KBnNlcmlhbBgBIAEoCRIMCgR1c2VyGAIgASgJEhIKCmdlbmVyYXRpb24YAyABKA0iRwocQ2VydGlmaWNhdGVHZW5lcmF0aW9uUmVxdWVzdBIMCgR1c2VyGAEgASgJEhkKEWlzc3VlZF9nZW5lcmF0aW9uGAIgASgNIn0KHUNlcnRpZmljYXRlR2VuZXJhdGlvblJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchISCgpnZW5lcmF0aW9uGAIgASgNEhoKEmhpZ2hlc3RfZ2VuZXJhdGlvbhgDIAEoDTKaAgoEQXV0aBI/CgZMb2dvdXQSGS5rZWVsc29uLnYxLkxvZ291dFJlcXVlc3QaGi5rZWVsc29uLnYxLkxvZ291dFJlc3BvbnNlEmMKElJldm9rZUNlcnRpZmljYXRlcxIlLmtlZWxzb24udjEuUmV2b2tlQ2VydGlmaWNhdGVzUmVxdWVzdBomLmtlZWxzb24udjEuUmV2b2tlQ2VydGlmaWNhdGVzUmVzcG9uc2USbAoVQ2VydGlmaWNhdGVHZW5lcmF0aW9uEigua2VlbHNvbi52MS5DZXJ0aWZpY2F0ZUdlbmVyYXRpb25SZXF1ZXN0Gikua2VlbHNvbi52MS5DZXJ0aWZpY2F0ZUdlbmVyYXRpb25SZXNwb25zZWIGcHJvdG8z", [file_etcdserverpb_header]);
 
 /**
  * The token is in the metadata, as for every call.
@@ -168,6 +168,13 @@ export type CertificateGenerationRequest = Message<"keelson.v1.CertificateGenera
    * @generated from field: string user = 1;
    */
   user: string;
+
+  /**
+   * If this exceeds the user's `highest_generation`, it becomes that. It revokes nothing. At most 999,999,999.
+   *
+   * @generated from field: uint32 issued_generation = 2;
+   */
+  issuedGeneration: number;
 };
 
 /**
@@ -192,6 +199,13 @@ export type CertificateGenerationResponse = Message<"keelson.v1.CertificateGener
    * @generated from field: uint32 generation = 2;
    */
   generation: number;
+
+  /**
+   * The higher of `generation` and every `issued_generation` so far. A revocation of all certificates must exceed it.
+   *
+   * @generated from field: uint32 highest_generation = 3;
+   */
+  highestGeneration: number;
 };
 
 /**
@@ -236,7 +250,8 @@ export const Auth: GenService<{
     output: typeof RevokeCertificatesResponseSchema;
   },
   /**
-   * Returns the generation that a new certificate of a user needs. The read is linearizable, and needs the root role.
+   * Returns the generation that a new certificate of a user needs, and can record that one of a higher generation is
+   * issued. The read is linearizable, and needs the root role.
    *
    * @generated from rpc keelson.v1.Auth.CertificateGeneration
    */
