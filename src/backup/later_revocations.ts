@@ -4,7 +4,7 @@ import { silentLogger } from "../io/log.ts";
 import { type Permission, REVOCATIONS_ROLE } from "../member/mod.ts";
 import type { LoadParts } from "./database_file.ts";
 import { BackupError } from "./error.ts";
-import { familyOf, lineOf } from "./ownership.ts";
+import { chainOf, familyOf, lineOf } from "./ownership.ts";
 import type { Recording } from "./recording.ts";
 import { lastState, replay } from "./replay.ts";
 import type { Target } from "./target.ts";
@@ -14,12 +14,14 @@ export interface LaterRevocations {
   readonly permissions: readonly Permission[];
   /** Says which revocations cannot be read. */
   readonly caveats: readonly string[];
+  /** The time up to which the backup has been read. It cannot know of later revocations. */
+  readonly endMs: number;
 }
 
 /**
- * Unites the revocations at the end of each Raft log in the restored cluster's family. They only grow, so it does not
- * matter which log is the newest. Each state is closed before the next is loaded, so call this before the restore loads
- * its own.
+ * Unites the revocations at the end of each Raft log that is in the restored cluster's family, or has owned the backup.
+ * They only grow, so it does not matter which log is the newest. Each state is closed before the next is loaded, so call
+ * this before the restore loads its own.
  */
 export async function laterRevocations(
   all: readonly Recording[],
@@ -27,7 +29,12 @@ export async function laterRevocations(
   target: Target,
   parts: LoadParts,
 ): Promise<LaterRevocations> {
-  const family = familyOf(restored, all);
+  const relatives = familyOf(restored, all);
+  // A later timeline whose origin cannot be read may be a relative too.
+  const mayBeRelative = (one: Recording): boolean =>
+    one.origin === undefined && all.indexOf(one) > all.indexOf(restored);
+  const owners = chainOf(all);
+  const family = all.filter((one) => relatives.includes(one) || owners.includes(one) || mayBeRelative(one));
   const isContinued = (one: Recording): boolean =>
     family.some((next) =>
       next !== one && next.endIndex >= Math.max(1, one.lastIndex) && lineOf(next, all).includes(one)
@@ -35,19 +42,25 @@ export async function laterRevocations(
   const later = family.filter((one) => !isContinued(one) && (target.kind !== "newest" || one.id !== restored.id));
   const permissions: Permission[] = [];
   const caveats: string[] = [];
-  const noteUnread = ({ id }: Recording, part: string): void =>
-    void caveats.push(`timeline ${id} cannot be read${part}, so certificates that were revoked there are valid again`);
+  const noteUnread = (what: string): void =>
+    void caveats.push(`${what}, so certificates that were revoked there may be valid again`);
+  let endMs = restored.end?.ms ?? 0;
   for (const recording of later) {
     try {
       if (recording.end === undefined) throw new BackupError("there is no base");
       const end = await replay(recording, { kind: "newest", tolerates: "hole" }, { ...parts, log: silentLogger });
       permissions.push(...end.state.permissionsOf(REVOCATIONS_ROLE));
-      if (end.ending?.kind !== "whole") noteUnread(recording, ` after ${lastState(end)}`);
+      endMs = Math.max(endMs, end.ms);
+      const { ending } = end;
+      if (ending?.kind !== "whole") {
+        if (ending?.lost !== undefined) noteUnread(`the timeline in ${ending.lost.folder} is missing`);
+        if (ending?.missingCount !== 0) noteUnread(`timeline ${recording.id} cannot be read after ${lastState(end)}`);
+      }
       await end.state.close();
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
-      noteUnread(recording, " to its end");
+      noteUnread(`timeline ${recording.id} cannot be read to its end`);
     }
   }
-  return { permissions, caveats };
+  return { permissions, caveats: [...new Set(caveats)], endMs };
 }

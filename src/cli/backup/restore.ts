@@ -11,7 +11,7 @@ import {
 } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
-import { REVOCATIONS_ROLE } from "../../member/mod.ts";
+import { isRevocation, REVOCATIONS_ROLE } from "../../member/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
@@ -33,7 +33,7 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
     const { archive, all, selected } = await selectedRecordings(invocation);
     const ends = await backupEnds(archive);
     const parts = await loadParts(flags, console);
-    let kept = { count: 0, caveats: [] as readonly string[] };
+    let kept = { count: 0, caveats: [] as readonly string[], endMs: 0 };
     const readState = async (progress: FileProgress) => {
       const onProgress = (index: number): void => {
         progress.check();
@@ -41,9 +41,13 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
       };
       const { recording } = chooseRecording(selected, target);
       const whole = flags.string("cluster") === "" ? all : await recordingsIn(archive);
-      const { permissions, caveats } = await laterRevocations(whole, recording, target, { ...parts, progress });
+      const { permissions, caveats, endMs } = await laterRevocations(whole, recording, target, { ...parts, progress });
       found = await stateAt(selected, target, { ...parts, progress }, onProgress);
-      kept = { count: found.state.grantMissing(REVOCATIONS_ROLE, permissions), caveats };
+      kept = {
+        count: found.state.grantMissing(REVOCATIONS_ROLE, permissions).filter(isRevocation).length,
+        caveats,
+        endMs,
+      };
       line.clear();
       return found.state.buckets();
     };
@@ -80,6 +84,9 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
     console.out(isDry ? `It would be ${text}\n` : `Restored ${text} to ${place} in ${took}\n`);
     console.out(detailsOf(found!));
     if (kept.count > 0) console.out(`Later revocations of certificates stay in force: ${kept.count}.\n`);
+    if (target.kind !== "newest") {
+      console.out(`The backup ends at ${timeText(kept.endMs)}. Repeat any \`keelson cert revoke\` that ran later.\n`);
+    }
     if (target.kind === "newest" && selected.length > 1) {
       const hasLater = selected.some(({ end }) => end !== undefined && end.ms > recording.end!.ms);
       console.out(

@@ -22,6 +22,7 @@ beforeAll(async () => {
   for (const request of [{ user: "billing", generation: 1 }, { user: "billing", generation: 2 }, { serial: "2e" }]) {
     await world.server.call(Auth.method.revokeCertificates, request);
   }
+  await world.server.call(Auth.method.certificateGeneration, { user: "billing", issuedGeneration: 3 });
   await world.pass(2, 1);
   await world.archive(true);
   await world.server.stop();
@@ -39,6 +40,8 @@ test.each(["--to-revision", "--to-time"])("a restore with %s keeps the newest re
   expect([out, error]).toEqual([expect.stringContaining("Later revocations of certificates stay in force: 3."), ""]);
   expect(readFileSync(file, "latin1").match(/(?<=keelson:revoked-certificates )(?:serial ..|user . billing)/g))
     .toEqual(["serial 1f", "serial 2e", "user 1 billing", "user 2 billing"]);
+  expect(readFileSync(file, "latin1")).toContain("issued 3 billing");
+  expect(Date.parse(/The backup ends at (\S+)\. Repeat/.exec(out)![1])).toBeGreaterThan(earlier.ms);
 });
 
 test("a restore from a snapshot says that the file's revocations stay, and that it cannot know of later ones", async () => {
@@ -68,6 +71,12 @@ test("a restore keeps the revocations of every cluster that was restored before,
   const [store, file] = [writeStore(world, join(directory, "twice")), join(directory, "twice.db")];
   await keelson("backup", "restore", "--from", store, "--to-time", time, "--output", file);
   expect(readFileSync(file, "latin1").match(/(?<=keelson:revoked-certificates serial )../g)).toEqual(["3a", "3b"]);
+
+  // A timeline whose base is gone cannot be told to be a relative, but must not be passed over in silence.
+  const newest = (await world.recordings()).at(-1)!;
+  rmSync(join(directory, "twice", "store", newest.timeline.name.folder, "base"), { recursive: true });
+  expect((await keelson("backup", "restore", "--from", store, "--to-time", time, "--dry-run")).error)
+    .toContain(`timeline ${newest.id} cannot be read to its end, so certificates`);
 
   // A cluster with the same ID but other marks was only created with the same flags.
   const all = await world.recordings();

@@ -164,15 +164,15 @@ export class OfflineState {
     return this.#keyspace.auth.permissions(role) ?? [];
   }
 
-  /** Grants a role those of the permissions whose keys it lacks, and returns their number. No entry may be applied afterwards. */
-  grantMissing(role: string, permissions: readonly Permission[]): number {
+  /** Grants a role those of the permissions whose keys it lacks, and returns them. No entry may be applied afterwards. */
+  grantMissing(role: string, permissions: readonly Permission[]): Permission[] {
     const { auth } = this.#keyspace;
     const keys = new Set(this.permissionsOf(role).map(({ key }) => latin1(key)));
     const missing = new Map(permissions.map((one) => [latin1(one.key), one]));
     for (const key of keys) missing.delete(key);
     if (missing.size > 0) auth.addRole(role);
     for (const permission of missing.values()) auth.grantPermission(role, permission);
-    return missing.size;
+    return [...missing.values()];
   }
 
   /** Returns this state as database buckets. Read them before applying another entry. */
