@@ -65,7 +65,7 @@ const CERT: Command = {
   summary: "Issues and revokes client certificates",
   examples: [
     "cert issue billing --secret-file secret --out billing",
-    "cert issue billing --next-generation --secret-file secret --out billing --force",
+    "cert issue billing --next-generation --secret-file secret --force",
   ],
   subcommands: [
     {
