@@ -30,11 +30,9 @@ export async function laterRevocations(
   parts: LoadParts,
 ): Promise<LaterRevocations> {
   const relatives = familyOf(restored, all);
-  // A later timeline whose origin cannot be read may be a relative too.
-  const mayBeRelative = (one: Recording): boolean =>
-    one.origin === undefined && all.indexOf(one) > all.indexOf(restored);
   const owners = chainOf(all);
-  const family = all.filter((one) => relatives.includes(one) || owners.includes(one) || mayBeRelative(one));
+  // A timeline whose origin cannot be read may be a relative too.
+  const family = all.filter((one) => relatives.includes(one) || owners.includes(one) || one.origin === undefined);
   const isContinued = (one: Recording): boolean =>
     family.some((next) =>
       next !== one && next.endIndex >= Math.max(1, one.lastIndex) && lineOf(next, all).includes(one)

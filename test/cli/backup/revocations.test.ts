@@ -73,10 +73,11 @@ test("a restore keeps the revocations of every cluster that was restored before,
   expect(readFileSync(file, "latin1").match(/(?<=keelson:revoked-certificates serial )../g)).toEqual(["3a", "3b"]);
 
   // A timeline whose base is gone cannot be told to be a relative, but must not be passed over in silence.
-  const newest = (await world.recordings()).at(-1)!;
-  rmSync(join(directory, "twice", "store", newest.timeline.name.folder, "base"), { recursive: true });
-  expect((await keelson("backup", "restore", "--from", store, "--to-time", time, "--dry-run")).error)
-    .toContain(`timeline ${newest.id} cannot be read to its end, so certificates`);
+  const [first, second] = (await world.recordings()).toSorted((a, b) => a.origin!.ms - b.origin!.ms);
+  rmSync(join(directory, "twice", "store", second.timeline.name.folder, "base"), { recursive: true });
+  const choice = ["--cluster", first.timeline.name.cluster, "--timeline", first.id];
+  expect((await keelson("backup", "restore", "--from", store, ...choice, "--to-time", time, "--dry-run")).error)
+    .toContain(`timeline ${second.id} cannot be read to its end, so certificates`);
 
   // A cluster with the same ID but other marks was only created with the same flags.
   const all = await world.recordings();
