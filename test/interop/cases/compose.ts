@@ -77,7 +77,10 @@ export const compose: Case = {
     doesNotMatch((await members[1]!.keelson("status", "-w", "json")).output, /SETTING_/);
 
     placeFile(context.directory, "leaked", secret, 0o400, 0);
-    const client = await network.createPod({ name: "client" });
+    const client = await network.createPod({
+      name: "client",
+      mounts: [{ source: context.directory, target: "/host" }],
+    });
     const putWith = async (file: string, name: string) => {
       const flags = [`--secret-file=${join(context.directory, file)}`, `--endpoints=https://${name}:2379`];
       // The member must be the one that refuses, so the client accepts any certificate.
@@ -85,7 +88,7 @@ export const compose: Case = {
     };
     strictEqual(await putWith("leaked", members[0].name), 0);
     const target = [
-      `--secret-file=${join(context.directory, "secret")}`,
+      "--secret-file=/host/secret",
       `--endpoints=https://${members[0].name}:2379`,
     ];
     // Each step is refused until all members have loaded the one before.
