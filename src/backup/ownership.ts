@@ -118,7 +118,7 @@ function endedAncestorsOf<T extends Lineage>(all: readonly T[]): T[] {
   return lines.filter((line) => firsts.some((first) => isReplacedBy(first, line))).flat();
 }
 
-/** Returns the timelines of all clusters that restores and recoveries connect with that of `one`, whoever owns the backup. */
+/** Returns the timelines of all clusters that restores and recoveries connect with that of `one`, owners or not. */
 export function familyOf<T extends Lineage>(one: Lineage, all: readonly T[]): T[] {
   // A set's iterator also visits the items that are added meanwhile.
   const family = new Set([one]);
