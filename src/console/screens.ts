@@ -6,15 +6,15 @@ import { lazy } from "./parts/lazy.tsx";
 import { Backups } from "./screens/backups.tsx";
 import { History } from "./screens/history.tsx";
 import { Keys } from "./screens/keys/mod.tsx";
-import { Leases } from "./screens/leases.tsx";
-import { Metrics } from "./screens/metrics.tsx";
 import { Overview } from "./screens/overview.tsx";
-import { Requests } from "./screens/requests.tsx";
-import { Space } from "./screens/space.tsx";
 import { Watch } from "./screens/watch.tsx";
 
 const Access = lazy(async () => (await import("./screens/access/mod.tsx")).Access);
 const Namespaces = lazy(async () => (await import("./screens/namespaces/mod.tsx")).Namespaces);
+const Leases = lazy(async () => (await import("./screens/operating.ts")).Leases);
+const Metrics = lazy(async () => (await import("./screens/operating.ts")).Metrics);
+const Requests = lazy(async () => (await import("./screens/operating.ts")).Requests);
+const Space = lazy(async () => (await import("./screens/operating.ts")).Space);
 
 export interface ScreenEntry {
   /** The screen's name in the URL, which is also the name of its icon. */

@@ -1,0 +1,6 @@
+/** The screens that are loaded on demand as one chunk, which compresses better than a chunk for each. */
+
+export { Leases } from "./leases.tsx";
+export { Metrics } from "./metrics.tsx";
+export { Requests } from "./requests.tsx";
+export { Space } from "./space.tsx";
