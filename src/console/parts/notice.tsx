@@ -1,4 +1,4 @@
-/** A one-line notification that reports an action and may offer to undo it. */
+/** One-line notifications that report an action, and may offer to undo it. */
 
 import { signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
@@ -9,45 +9,52 @@ interface Notice {
   readonly undo?: { readonly of: string; readonly run: () => void };
 }
 
-/** A notice is shown this long, and longer by the time that it takes to read. */
+/** A notice without Undo is shown this long, and longer by the time that it takes to read. */
 const SHOWN_MS = 12_000;
 const MS_PER_CHARACTER = 60;
 
-/** The current notice. It expires only while the frame shows it, so its Undo outlasts the sign-in form. */
-export const shownNotice = signal<Notice | undefined>(undefined);
+/** The notices, oldest first: at most one with Undo, and then one without. They expire only while the frame shows them. */
+export const notices = signal<readonly Notice[]>([]);
 
+/** Shows a notice. Only another notice with Undo replaces one with Undo. */
 export function notify(text: string, undo?: Notice["undo"]): void {
-  shownNotice.value = { text, undo };
+  const kept = undo === undefined ? notices.peek().filter((notice) => notice.undo !== undefined) : [];
+  notices.value = [...kept, { text, undo }];
 }
 
+/** Removes all notices. */
 export function dismissNotice(): void {
-  shownNotice.value = undefined;
+  notices.value = [];
 }
 
 export function ShownNotice() {
-  const notice = shownNotice.value;
+  return (
+    <div class="notice" role="status">
+      {notices.value.map((notice) => <Line key={notice.undo === undefined} notice={notice} />)}
+    </div>
+  );
+}
+
+function Line({ notice }: { readonly notice: Notice }) {
+  const { text, undo } = notice;
   const element = useRef<HTMLDivElement>(null);
+  const dismiss = () => notices.value = notices.value.filter((other) => other !== notice);
   useEffect(() => {
-    if (notice === undefined) return;
+    if (undo !== undefined) return;
     // A notice that the user points at, or that has the focus, gets another period.
-    const expire = () =>
-      shownNotice.value === notice && !element.current!.matches(":hover, :focus-within") && dismissNotice();
-    const timer = setInterval(expire, SHOWN_MS + MS_PER_CHARACTER * notice.text.length);
+    const expire = () => element.current?.matches(":hover, :focus-within") || dismiss();
+    const timer = setInterval(expire, SHOWN_MS + MS_PER_CHARACTER * text.length);
     return () => clearInterval(timer);
   }, [notice]);
   return (
-    <div ref={element} class="notice" role="status">
-      {notice !== undefined && (
-        <div>
-          <span class="wrap">{notice.text}</span>
-          {notice.undo !== undefined && (
-            <button type="button" title={`Undo the change to ${notice.undo.of}`} onClick={notice.undo.run}>Undo</button>
-          )}
-          <button type="button" class="plain icon push" aria-label="Dismiss" onClick={dismissNotice}>
-            <Icon name="close" />
-          </button>
-        </div>
+    <div ref={element}>
+      <span class="wrap">{text}</span>
+      {undo !== undefined && (
+        <button type="button" title={`Undo the change to ${undo.of}`} onClick={undo.run}>Undo</button>
       )}
+      <button type="button" class="plain icon push" aria-label="Dismiss" onClick={dismiss}>
+        <Icon name="close" />
+      </button>
     </div>
   );
 }

@@ -6,7 +6,7 @@ import { EtcdError } from "../../client/mod.ts";
 import { RollbackError } from "../../client/rollback/mod.ts";
 import { explain, writeCount } from "../session.ts";
 import { followedBy } from "./format.ts";
-import { notify } from "./notice.tsx";
+import { dismissNotice, notify } from "./notice.tsx";
 import { Problem } from "./screen.tsx";
 import { beginWrite, mayBeWritten } from "./writer.ts";
 
@@ -92,6 +92,7 @@ function offer(text: string, undo: Written["undo"]): void {
 function takeBack(undo: NonNullable<Written["undo"]>): void {
   const { of, run, advice } = undo;
   void write(async () => {
+    dismissNotice();
     notify(`Undoing the change to ${of}`);
     await run();
     return { text: `Undid the change to ${of}` };

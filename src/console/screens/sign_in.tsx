@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { takeFocus } from "../parts/focus.ts";
 import { Mark } from "../parts/icons.tsx";
-import { shownNotice } from "../parts/notice.tsx";
+import { notices } from "../parts/notice.tsx";
 import { Field, Problem } from "../parts/screen.tsx";
 import { explain, logIn, logoutProblem, who } from "../session.ts";
 
@@ -24,7 +24,7 @@ export function SignIn() {
     <main class="gate">
       <Mark size={32} />
       <h1>Sign in to {who.value?.member_name || location.host}</h1>
-      {shownNotice.value && <p class="wrap" role="status">{shownNotice.value.text}</p>}
+      {notices.value.length > 0 && <p class="wrap" role="status">{notices.value.at(-1)!.text}</p>}
       <form class="stack" onSubmit={submit}>
         <Field label="User" name="name" autocomplete="username" required ref={takeFocus} />
         <Field label="Password" name="password" type="password" autocomplete="current-password" required />

@@ -161,7 +161,7 @@ class Walk {
       sessionStorage.clear();
       location.hash = location.hash === "#/backups" ? "#/history" : "#/backups";
       await new Promise((done) => addEventListener("hashchange", () => requestAnimationFrame(done), { once: true }));
-      document.querySelector<HTMLElement>("[aria-label=Dismiss]")?.click();
+      for (const button of document.querySelectorAll<HTMLElement>("[aria-label=Dismiss]")) button.click();
       return !hasDraft;
     });
     const isCurrent = compactRevision === this.#counters.compactRevision && await signOut.isVisible();
