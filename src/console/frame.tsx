@@ -14,8 +14,9 @@ import { isUsingKeyboard, useShortcuts } from "./parts/shortcuts.ts";
 import { isHelpShown, ShortcutHelp } from "./parts/shortcut_help.tsx";
 import { switchTheme } from "./parts/theme.ts";
 import { useEvery, useRunning } from "./parts/use_loaded.ts";
-import { go, href, replace, route } from "./route.ts";
+import { go, href, push, replace, route } from "./route.ts";
 import { isBackupBehind } from "./screens/backups.tsx";
+import { searchAgain } from "./screens/keys/mod.tsx";
 import { SCREENS } from "./screens.ts";
 import { logOut, mayWrite, refreshWho, who } from "./session.ts";
 import { isLoopbackHost } from "../base/addresses.ts";
@@ -74,6 +75,8 @@ export function Frame() {
 function Top() {
   const { get } = route.value;
   const user = who.value?.user ?? "";
+  // A search adds one entry to the browser's history, however many keystrokes it takes.
+  const navigate = get("find") !== "" && get("key") === "" ? replace : push;
   return (
     <header class="top">
       <a class="brand" href={href("overview")}>
@@ -90,11 +93,12 @@ function Top() {
           autocomplete="off"
           spellcheck={false}
           value={get("find")}
-          onInput={(event) => replace("keys", { find: event.currentTarget.value, values: get("values") })}
+          onInput={(event) => navigate("keys", { find: event.currentTarget.value, values: get("values") })}
           onKeyDown={(event) => {
             if (event.key === "Escape") event.currentTarget.blur();
             if (event.key !== "Enter" && event.key !== "ArrowDown") return;
             event.preventDefault();
+            if (event.key === "Enter") searchAgain();
             document.querySelector<HTMLElement>(".rows")?.focus();
           }}
         />

@@ -56,6 +56,12 @@ export function go(screen: string, params?: Params): void {
   location.hash = href(screen, params);
 }
 
+/** Like `go`, but `route` changes at once, so that the next keystroke already sees it. */
+export function push(screen: string, params?: Params): void {
+  history.pushState(null, "", href(screen, params));
+  route.value = read();
+}
+
 /** Navigates without adding a history entry, for state that changes with every keystroke. */
 export function replace(screen: string, params?: Params): void {
   history.replaceState(null, "", href(screen, params));

@@ -34,6 +34,8 @@ export interface RowsProps<Row> {
   readonly onChoose: (row: Row, index: number) => void;
   /** Called when the last rows come into sight. */
   readonly onEnd?: () => void;
+  /** Called with the rendered rows whenever they change. */
+  readonly onVisible?: (rows: readonly Row[]) => void;
   /** If set, the list is a tree. */
   readonly tree?: TreeProps<Row>;
   /** Returns a unique, stable ID for a row, for lists in which rows come and go. By default the index is used. */
@@ -105,6 +107,7 @@ function List<Row>(props: RowsProps<Row> & { readonly position: ListPosition }) 
   useEffect(() => {
     if (last >= rows.length) onEnd?.();
   }, [last, rows.length]);
+  useEffect(() => props.onVisible?.(rows.slice(first, last)), [rows, first, last]);
 
   // A click means the row that was under the pointer when the button went down, even if new rows have moved it since.
   const pressed = useRef<Place | undefined>(undefined);

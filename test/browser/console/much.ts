@@ -47,11 +47,8 @@ export async function much(trial: Trial): Promise<void> {
     return `${size} bytes for 3,000 rows`;
   });
 
-  await trial.run("a large folder says when it is out of date, and a jump reaches any of its keys", async () => {
+  await trial.run("a jump reaches any key of a large folder", async () => {
     await etcd.delete("sessions/0003001");
-    await sees(page, /^Large folders are as of revision/);
-    await page.getByRole("button", { name: "Refresh" }).click();
-    await page.getByText(/^Large folders/).waitFor({ state: "detached" });
     for (const [typed, found] of [["sessions/009000", "0090000"], ["sessions/0003001", "0003002"]]) {
       await typeInto(page.getByLabel("Jump to a key"), typed);
       await page.keyboard.press("Enter");

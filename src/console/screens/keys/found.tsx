@@ -1,4 +1,5 @@
-import { useState } from "preact/hooks";
+import { signal } from "@preact/signals";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { Inspect, type Match } from "../../../client/messages/mod.ts";
 import { utf8Text } from "../../../base/bytes.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
@@ -25,6 +26,13 @@ interface State {
 
 const NOTHING: State = { matches: [], status: "Looking", problem: "", isDone: false };
 
+const searchCount = signal(0);
+
+/** Runs the search that is shown again. */
+export function searchAgain(): void {
+  searchCount.value++;
+}
+
 export interface FoundProps {
   readonly text: string;
   readonly isInValues: boolean;
@@ -33,8 +41,8 @@ export interface FoundProps {
 
 export function Found({ text, isInValues, chosen }: FoundProps) {
   const [{ matches, status, problem, isDone }, setState] = useState(NOTHING);
+  useLayoutEffect(() => setState(NOTHING), [text, isInValues, writeCount.value]);
   useRunning(async (signal) => {
-    setState(NOTHING);
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     if (signal.aborted) return;
     await readThroughOutages(signal, async () => {
@@ -51,7 +59,7 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
         setState({ matches: [...found], status, problem: "", isDone: response.is_done });
       }
     }, (problem) => setState({ ...NOTHING, status: "", problem, isDone: true }));
-  }, [text, isInValues, writeCount.value]);
+  }, [text, isInValues, writeCount.value, searchCount.value]);
 
   const names = matches.map((match) => shownKey(match.key!.key));
   const values = isInValues ? "1" : "";

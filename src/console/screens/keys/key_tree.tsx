@@ -16,7 +16,7 @@ import { Empty, Problem } from "../../parts/screen.tsx";
 import { useEvery } from "../../parts/use_loaded.ts";
 import { go, href } from "../../route.ts";
 import { etcd, explain, mayChange, permitted, who, writeCount } from "../../session.ts";
-import { type Node, type Rest, type Row, Tree } from "./tree.ts";
+import { isRest, type Node, type Rest, type Row, Tree } from "./tree.ts";
 
 /** How often the open folders are reloaded while the keys or the permissions change. */
 const REFRESH_MS = 1500;
@@ -34,8 +34,6 @@ export interface KeyTreeProps {
 /** The trees of the present and of a few past revisions, with their open folders. */
 const trees = new Kept<Tree>(4);
 
-const isRest = (row: Row): row is Rest => "folder" in row;
-
 export function KeyTree({ chosen, revision }: KeyTreeProps) {
   const tree = trees.get(revision, () => new Tree(BigInt(revision || 0)));
   const rows = tree.rows.value;
@@ -43,25 +41,37 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
     () => chosen === "" ? -1 : rows.findIndex((row) => !isRest(row) && row.text === chosen),
     [rows, chosen],
   );
-  // A row that is already shown is left as it is, since the click that chose a folder may have closed it.
-  useEffect(() => void (chosenIndex < 0 && tree.reveal(chosen)), [chosen]);
-
   const newest = revision === "" ? overview.value?.revision : undefined;
   const state = JSON.stringify([String(newest), permitted("read")]);
   const refreshed = useRef("");
-  useEvery(REFRESH_MS, async () => {
-    if ((state !== refreshed.current || tree.problem !== "") && await tree.refresh(1)) refreshed.current = state;
+  useEvery(REFRESH_MS, () => {
+    if (state !== refreshed.current) tree.invalidate();
+    refreshed.current = state;
+    tree.refresh();
   });
-  useEffect(() => void tree.refresh(Infinity), [writeCount.value]);
-  const frozen = tree.frozenRevision;
+  useEffect(() => {
+    tree.invalidate();
+    tree.refresh();
+  }, [writeCount.value]);
+  // A row that is already shown is left as it is, since the click that chose a folder may have closed it.
+  useEffect(() => void (chosenIndex < 0 && tree.reveal(chosen)), [chosen]);
+  const onVisible = (visible: readonly Row[]) => {
+    tree.setVisible(visible);
+    // A failed load is repeated only by the timer.
+    if (tree.problem === "") tree.refresh();
+  };
 
   const jump = async (event: SubmitEvent) => {
     event.preventDefault();
     const to = shownKey(keyBytes(String(new FormData(event.currentTarget as HTMLFormElement).get("to"))));
+    tree.invalidate();
     const node = await tree.reveal(to);
     // A folder can be chosen even if it has no keys, so that its deletion can be rolled back.
-    if (to.endsWith("/")) go("keys", { folder: to, revision });
-    else if (node !== undefined) go("keys", { [node.keyCount > 0n ? "folder" : "key"]: node.text, revision });
+    if (to.endsWith("/")) return go("keys", { folder: to, revision });
+    if (node?.text !== to && tree.problem === "") {
+      notify(`There is no key ${to}.${node === undefined ? "" : ` The nearest is ${node.text}.`}`);
+    }
+    if (node !== undefined) go("keys", { [node.keyCount > 0n ? "folder" : "key"]: node.text, revision });
   };
   const choose = (row: Row) => {
     if (isRest(row)) return void (row.isEarlier ? tree.rewind(row.folder) : tree.load(row.folder));
@@ -120,12 +130,6 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
         />
         <button type="submit">Jump</button>
       </form>
-      {frozen !== undefined && frozen < (newest ?? 0n) && (
-        <p class="tools">
-          <span class="quiet">Large folders are as of revision {count(frozen)}.</span>
-          <button type="button" class="plain push" onClick={() => tree.refresh(Infinity)}>Refresh</button>
-        </p>
-      )}
       <Problem text={tree.problem} />
       {tree.keyCount.value === 0n && rows.length === 0 ? <NoKeys /> : (
         <Rows
@@ -141,6 +145,7 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
           chosen={chosenIndex}
           onChoose={choose}
           onKey={onKey}
+          onVisible={onVisible}
           nameOf={(row) => isRest(row) ? `${row.folder}\n${row.isEarlier}` : `${row.depth} ${row.text}`}
           tree={{
             depth: ({ depth }) => depth,
@@ -213,7 +218,6 @@ async function askToDelete(folder: string): Promise<void> {
         const { deleted, revision } = await deleteBelow(prefix, countedAt);
         go("keys");
         const text = `Deleted ${counted(deleted, "key")} below ${folder}`;
-        if (deleted === 0n) return { text };
         const advice = `To roll the folder back later, use keelson rollback with --to-revision ${revision}.`;
         return { text: `${text}. ${advice}`, undo: { of: folder, run: () => restoreBelow(prefix, revision), advice } };
       },

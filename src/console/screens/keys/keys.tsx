@@ -1,3 +1,4 @@
+import { useEffect, useRef } from "preact/hooks";
 import { clip, prefixSpan } from "../../../base/key_spans.ts";
 import { Inspect } from "../../../client/messages/mod.ts";
 import { overview } from "../../cluster.ts";
@@ -19,7 +20,7 @@ import { Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { go, href, route } from "../../route.ts";
-import { mayChange, permitted, who } from "../../session.ts";
+import { mayChange, permitted, who, writeCount } from "../../session.ts";
 import { readRole } from "../access/read.ts";
 import { Found } from "./found.tsx";
 import { NewKey } from "./key_editor.tsx";
@@ -48,6 +49,13 @@ export function Keys() {
   const [writable] = [...clip(permitted("write"), prefixSpan(keyBytes(parent))), ...permitted("write")];
   const create = () => go("keys", { new: "1", folder: shownKey(writable.start).replace(/^\\x00$/, "") });
   useShortcuts(writable ? [{ keys: "n", text: "New key", run: create }] : []);
+  // A write may remove the control that had the focus. After a new key, that happens only when the URL has changed.
+  const detail = useRef<HTMLElement>(null);
+  const firstWriteCount = useRef(writeCount.value);
+  useEffect(() => {
+    const hasWritten = writeCount.value > firstWriteCount.current;
+    if (hasWritten && document.activeElement === document.body) detail.current!.focus({ preventScroll: true });
+  }, [writeCount.value, key, isNew]);
   const commands = find !== "" && key === ""
     ? searchCommands(find, isInValues, roles)
     : commandsOf(key, parent, revision);
@@ -68,7 +76,7 @@ export function Keys() {
         {find === ""
           ? <KeyTree key={revision} chosen={key || folder} revision={revision} />
           : <Found text={find} isInValues={isInValues} chosen={key} />}
-        <section class="detail" aria-label={isNew ? "New key" : "Chosen key"}>
+        <section ref={detail} tabIndex={-1} class="detail" aria-label={isNew ? "New key" : "Chosen key"}>
           {isNew
             ? <NewKey key={folder} folder={folder} />
             : key !== ""

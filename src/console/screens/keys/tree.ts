@@ -2,12 +2,14 @@
 
 import { signal } from "@preact/signals";
 import { Inspect } from "../../../client/messages/mod.ts";
-import { compareBytes, concatBytes } from "../../../base/bytes.ts";
+import { concatBytes } from "../../../base/bytes.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { etcd, explain, isOutage } from "../../session.ts";
 import { shownKey } from "../../parts/names.ts";
+import { compareNames, type Listing, PAGE_LENGTH, withPage } from "./pages.ts";
 
-const PAGE_LENGTH = 1000;
+/** A page that is read for the visible rows begins at least this many entries before them, in case the user scrolls up. */
+const LEAD_LENGTH = 200;
 
 export interface Node {
   /** The full path, as `shownKey` formats it. A folder's path ends with a slash. */
@@ -19,6 +21,8 @@ export interface Node {
   /** The number of keys in a folder, or 0n if the node is a key. */
   readonly keyCount: bigint;
   readonly valueSize: bigint;
+  /** The tree's generation when the node was read. */
+  readonly generation: number;
 }
 
 /** A placeholder row for a part of a folder that is not loaded. */
@@ -32,23 +36,28 @@ export interface Rest {
 
 export type Row = Node | Rest;
 
-interface Folder {
+interface Folder extends Listing<Node> {
   /** The name at which `nodes` begin after a jump; otherwise "". */
   readonly from: string;
-  readonly nodes: readonly Node[];
-  readonly hasMore: boolean;
-  /** The revision at which the first page was read. */
-  readonly revision: bigint;
+  /** The tree's generation when the first page was read. */
+  readonly generation: number;
   readonly problem: string;
 }
 
-const UNREAD: Folder = { from: "", nodes: [], hasMore: true, revision: 0n, problem: "" };
+const UNREAD: Folder = { from: "", nodes: [], hasMore: true, generation: -1, problem: "" };
+
+export function isRest(row: Row): row is Rest {
+  return "folder" in row;
+}
 
 export class Tree {
   readonly #revision: bigint;
   readonly #folders = new Map<string, Folder>();
   /** The last load of each folder. Loads of one folder run in turn. */
   readonly #loads = new Map<string, Promise<void>>();
+  /** Grows whenever the keys may have changed. What was read in an earlier generation is stale. */
+  #generation = 0;
+  #visible: readonly Row[] = [];
   #isRefreshing = false;
   readonly #open = new Set<string>([""]);
   readonly rows = signal<readonly Row[]>([]);
@@ -86,13 +95,18 @@ export class Tree {
     let path = "";
     const found = await Promise.all((key === "" ? [] : key.split(/(?<=\/)/)).map(async (name) => {
       const parent = path;
-      const isReached = (other: string) => compareBytes(keyBytes(other), keyBytes(name)) >= 0;
+      const isReached = (other: string) => compareNames(other, name) >= 0;
       path += name;
       if (name.endsWith("/")) this.toggle(path, true);
       await this.#update(parent, (folder) => {
         const isSkipped = folder.from !== name && isReached(folder.from);
         const isAhead = folder.hasMore && !isReached(folder.nodes.at(-1)?.name ?? "");
-        return isSkipped || isAhead ? this.#readOn(parent, { ...UNREAD, from: name }) : folder;
+        if (isSkipped || isAhead) return this.#read(parent, { ...UNREAD, from: name }, 0);
+        const next = folder.nodes.findIndex((node) => isReached(node.name));
+        const index = next < 0 ? folder.nodes.length - 1 : next;
+        return this.#isStale(folder.nodes[index] ?? folder)
+          ? this.#read(parent, folder, startFor(folder, index))
+          : folder;
       });
       const nodes = this.#folders.get(parent)?.nodes;
       return nodes?.find((node) => isReached(node.name)) ?? nodes?.at(-1);
@@ -104,12 +118,12 @@ export class Tree {
   load(path: string): Promise<void> {
     const { length } = (this.#folders.get(path) ?? UNREAD).nodes;
     const isDue = ({ hasMore, nodes }: Folder) => hasMore && nodes.length === length;
-    return this.#update(path, (folder) => isDue(folder) ? this.#readOn(path, folder) : folder);
+    return this.#update(path, (folder) => isDue(folder) ? this.#read(path, folder, length) : folder);
   }
 
   /** Shows a folder from its first entry again, after a jump. */
   rewind(path: string): Promise<void> {
-    return this.#update(path, () => this.#readOn(path, UNREAD));
+    return this.#update(path, () => this.#read(path, UNREAD, 0));
   }
 
   /** The error of an open folder's last load, or "" if there is none. */
@@ -117,30 +131,46 @@ export class Tree {
     return [...this.#folders].find(([path, { problem }]) => this.isOpen(path) && problem !== "")?.[1].problem ?? "";
   }
 
-  /** Returns the oldest revision at which a folder that only `refresh(Infinity)` reloads was read. */
-  get frozenRevision(): bigint | undefined {
-    return [...this.#folders].filter(([path, { nodes }]) => this.isOpen(path) && pagesOf(nodes) > 1)
-      .map(([, { revision }]) => revision).sort((a, b) => Number(a - b))[0];
+  /** Notes that the keys may have changed, and forgets the closed folders. */
+  invalidate(): void {
+    this.#generation++;
+    for (const [path] of this.#folders) if (!this.isOpen(path)) this.#folders.delete(path);
   }
 
-  /**
-   * Reloads the open folders that have at most `pagesMax` pages loaded or have failed, and forgets the closed ones. Resolves to false
-   * if it has yielded to a refresh that is in progress.
-   */
-  async refresh(pagesMax: number): Promise<boolean> {
-    if (this.#isRefreshing && pagesMax === 1) return false;
+  /** Notes which rows are in view. */
+  setVisible(rows: readonly Row[]): void {
+    this.#visible = rows;
+  }
+
+  /** Reads one page of each open folder that is stale. Does nothing while another refresh is in progress. */
+  async refresh(): Promise<void> {
+    if (this.#isRefreshing) return;
     this.#isRefreshing = true;
-    for (const [path] of this.#folders) if (!this.isOpen(path)) this.#folders.delete(path);
-    await Promise.all([...this.#folders.keys()].map((path) =>
-      this.#update(path, async (old) => {
-        if (pagesOf(old.nodes) > pagesMax && old.problem === "") return old;
-        let folder = await this.#readOn(path, { ...UNREAD, from: old.from });
-        while (folder.hasMore && pagesOf(folder.nodes) < pagesOf(old.nodes)) folder = await this.#readOn(path, folder);
-        return folder;
+    const stale = [...this.#folders].filter(([path, folder]) => this.#staleStart(path, folder) !== undefined);
+    await Promise.all(stale.map(([path]) =>
+      this.#update(path, (folder) => {
+        const start = this.#staleStart(path, folder);
+        return start === undefined ? folder : this.#read(path, folder, start);
       })
     ));
     this.#isRefreshing = false;
-    return true;
+  }
+
+  #isStale({ generation }: Node | Folder): boolean {
+    return generation < this.#generation;
+  }
+
+  /** Returns the index from which a folder must be read again, if it must. In a large one, only visible rows count. */
+  #staleStart(path: string, folder: Folder): number | undefined {
+    const { nodes, problem } = folder;
+    if (nodes.length <= PAGE_LENGTH) return this.#isStale(folder) || problem !== "" ? 0 : undefined;
+    // A row in a subfolder stands for that subfolder.
+    const names = new Set(
+      this.#visible.map((row) => isRest(row) ? row.folder : row.text)
+        .flatMap((text) => text.startsWith(path) ? text.slice(path.length).split(/(?<=\/)/, 1) : []),
+    );
+    const index = nodes.findIndex((node) => this.#isStale(node) && names.has(node.name));
+    return index >= 0 ? startFor(folder, index) : problem !== "" ? 0 : undefined;
   }
 
   /** Replaces a folder. After a failure it shows the error, and keeps its entries only if an outage is the cause. */
@@ -160,21 +190,29 @@ export class Tree {
     return load;
   }
 
-  /** Returns the folder with its next page. */
-  async #readOn(path: string, { from, nodes, revision }: Folder): Promise<Folder> {
+  /** Returns the folder with the page that follows its first `start` entries. */
+  async #read(path: string, old: Folder, start: number): Promise<Folder> {
+    const generation = this.#generation;
     const page = await etcd.call(Inspect.listFolder, {
       prefix: keyBytes(path),
-      after: nodes.length > 0 ? keyBytes(nodes.at(-1)!.name) : justBefore(keyBytes(from)),
+      after: start > 0 ? keyBytes(old.nodes[start - 1].name) : justBefore(keyBytes(old.from)),
       limit: BigInt(PAGE_LENGTH),
       revision: this.#revision,
     });
     if (path === "") this.keyCount.value = page.key_count;
     const depth = path.split("/").length - 1;
-    const added = page.items.map(({ name: bytes, key_count: keyCount, value_size: valueSize }, index): Node => {
+    const added = page.items.map(({ name: bytes, key_count: keyCount, value_size: valueSize }): Node => {
       const name = shownKey(bytes);
-      return { text: path + name, name, depth, place: nodes.length + index + 1, keyCount, valueSize };
+      return { text: path + name, name, depth, place: 0, keyCount, valueSize, generation };
     });
-    return { from, nodes: [...nodes, ...added], hasMore: page.more, revision: revision || page.revision, problem: "" };
+    const { nodes, hasMore } = withPage(old, start, { nodes: added, hasMore: page.more });
+    return {
+      from: old.from,
+      nodes: nodes.map((node, index) => node.place === index + 1 ? node : { ...node, place: index + 1 }),
+      hasMore,
+      generation: start === 0 ? generation : old.generation,
+      problem: "",
+    };
   }
 
   #show(): void {
@@ -193,8 +231,9 @@ export class Tree {
   }
 }
 
-function pagesOf(nodes: readonly Node[]): number {
-  return Math.ceil(nodes.length / PAGE_LENGTH);
+/** Returns the index at which a page begins that is read for the entry at `index`. */
+function startFor({ nodes }: Folder, index: number): number {
+  return nodes.length <= PAGE_LENGTH ? 0 : Math.max(0, Math.floor(index / LEAD_LENGTH) - 1) * LEAD_LENGTH;
 }
 
 /** Returns a name shortly before `name`, because a listing begins after the name that it is given. */
