@@ -7,7 +7,7 @@
  * 2. A change of a single key is a transaction that fails if another client has changed the key first.
  * 3. Every write goes through `write` (parts/write.tsx), and only a button or a submitted form calls that.
  *    Its requests carry a signal from parts/writer.ts, so that a canceled write sends nothing more. The exception is
- *    a rollback, which cannot be canceled (parts/rollback/).
+ *    a rollback, which cannot be canceled (parts/rollback/). An unknown outcome is looked up before it is reported.
  * 4. A screen says so if its data is cut or may be out of date.
  * 5. A list renders only its visible rows and loads its data in pages, so its length does not matter.
  * 6. What the user has typed, scrolled to or collected survives live updates, an outage and navigation (kept.ts).

@@ -12,12 +12,11 @@ const API = new URL("api", location.href).href;
 const client = connect(API);
 
 /** Each unary call gets a deadline. Streams get none, because a search or a watch may take any time. */
-export const etcd: Pick<Client, "call" | "stream" | "watch" | "update"> = {
+export const etcd: Pick<Client, "call" | "stream" | "watch"> = {
   call: (method, request, options) =>
     client.call(method, request, { ...options, signal: within(deadlineMs(method, request), options?.signal) }),
   stream: client.stream.bind(client),
   watch: client.watch.bind(client),
-  update: client.update.bind(client),
 };
 
 export const who = signal<WhoAmIResponse | undefined>(undefined);

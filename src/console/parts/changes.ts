@@ -1,8 +1,8 @@
 /** Compare-and-swap writes to keys, and the functions that undo them. */
 
 import { compareBytes, equalBytes } from "../../base/bytes.ts";
-import { Inspect, type KeyValue, KV } from "../../client/messages/mod.ts";
-import { ANY_LEASE, conditionalWrite, EtcdError, prefixRange } from "../../client/mod.ts";
+import { type KeyValue, KV } from "../../client/messages/mod.ts";
+import { ANY_LEASE, EtcdError, prefixRange } from "../../client/mod.ts";
 import {
   applyPlan,
   historySource,
@@ -11,68 +11,53 @@ import {
   SKIP_LEASED,
   type Source,
 } from "../../client/rollback/mod.ts";
+import { Kept } from "../kept.ts";
 import { etcd } from "../session.ts";
 import { ask } from "./ask.tsx";
+import { writeKeys } from "./attempts/mod.ts";
 import { count, counted } from "./format.ts";
 import { shownKey } from "./names.ts";
 import type { Written } from "./write.tsx";
-import { mayBeWritten, readSignal, writer } from "./writer.ts";
+import { call, writer } from "./writer.ts";
 
 /** The most keys that one transaction reads: the default of --max-txn-ops. */
 const READS_MAX = 128;
 /** The statuses with which a member refuses a transaction that has too many operations, or too large a response. */
 const TOO_MUCH: readonly string[] = ["INVALID_ARGUMENT", "RESOURCE_EXHAUSTED"];
-/** Enum values of etcdserverpb.Compare. */
-const CREATE_REVISION = 1;
-const LESS = 2;
-const UNCONFIRMED_MAX = 8;
+const OWN_SAVES_MAX = 100;
 
-interface Save {
-  readonly key: Uint8Array;
-  /** Undefined for a deletion. */
-  readonly value: Uint8Array | undefined;
-  readonly revision: bigint;
+/** The revisions of this page's last puts, by the key and the revision that each has replaced. */
+const ownSaves = new Kept<bigint>(OWN_SAVES_MAX);
+
+/** Follows this page's own puts of a key from `revision`, and returns the revision of the last one. */
+export function afterOwnSaves(key: Uint8Array, revision: bigint): bigint {
+  const next = ownSaves.find(`${revision} ${shownKey(key)}`);
+  return next === undefined ? revision : afterOwnSaves(key, next);
 }
-
-/** The last saves whose response was lost, each with the revision that it expected. They are no other client's. */
-let unconfirmed: readonly Save[] = [];
 
 /**
  * Writes `value`, or deletes the key if that is undefined, provided that its mod revision is still `revision`. With 0,
- * the key must not exist. The key keeps its lease. Resolves to the new revision, or to undefined on a conflict.
+ * the key must not exist. The key keeps its lease, unless `ttl` gives it a new one, or 0 none. Resolves to the new
+ * revision, or to undefined on a conflict.
  */
 export async function saveValue(
   key: Uint8Array,
   value: Uint8Array | undefined,
   revision: bigint,
+  ttl?: number,
 ): Promise<bigint | undefined> {
   const current = revision === 0n ? undefined : { mod_revision: revision };
-  const request = conditionalWrite([{ key, current, value }], ANY_LEASE);
-  const { succeeded, header } = await writer.call(KV.txn, request).catch((error) => {
-    if (mayBeWritten(error)) unconfirmed = [...unconfirmed, { key, value, revision }].slice(-UNCONFIRMED_MAX);
-    throw error;
-  });
-  if (succeeded) return header!.revision;
-  const own = await findOwnSave(key, revision);
-  if (own === undefined) return undefined;
-  if (isSameValue(own.value, value)) return own.revision;
-  return await saveValue(key, value, own.value === undefined ? 0n : own.revision);
+  const made = await writeKeys([{ key, current, value, ttl, lease: ttl === 0 ? 0n : undefined }]);
+  if (made === undefined) return undefined;
+  const [own] = made.changes;
+  if (revision !== 0n && own.value !== undefined) ownSaves.get(`${revision} ${shownKey(key)}`, () => made.revision);
+  if (isSameValue(own.value, value) && own.ttl === ttl) return made.revision;
+  // An earlier attempt was made, and the user has edited the value since.
+  return await saveValue(key, value, own.value === undefined ? 0n : made.revision, ttl);
 }
 
 function isSameValue(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
   return one === undefined || other === undefined ? one === other : equalBytes(one, other);
-}
-
-/** Returns the key's last change if that is an unconfirmed save of this page, which had expected `revision`. */
-async function findOwnSave(key: Uint8Array, revision: bigint): Promise<Save | undefined> {
-  const saves = unconfirmed.filter((save) => save.revision === revision && equalBytes(save.key, key));
-  if (saves.length === 0) return undefined;
-  const [last] = (await etcd.call(Inspect.history, { key, limit: 1n }, { signal: readSignal() })).changes;
-  if (last === undefined || last.kv!.mod_revision <= revision) return undefined;
-  const value = last.is_delete ? undefined : last.kv!.value;
-  return saves.some((save) => isSameValue(save.value, value))
-    ? { key, value, revision: last.kv!.mod_revision }
-    : undefined;
 }
 
 /** Reports a put at `revision`. Its undo fails if a client has changed the key since. */
@@ -103,18 +88,14 @@ export async function transfer(
   to: Uint8Array,
   { isMove, lease }: { readonly isMove: boolean; readonly lease: bigint },
 ): Promise<bigint> {
-  const [kv] = (await etcd.call(KV.range, { key }, { signal: readSignal() })).kvs;
-  const { compare, success } = conditionalWrite([
+  const [kv] = (await call(KV.range, { key })).kvs;
+  const made = await writeKeys([
     { key: to, current: undefined, value: kv?.value, lease },
-    { key, current: { mod_revision: revision }, value: undefined },
-  ], ANY_LEASE);
-  const { succeeded, header, responses } = await writer.call(KV.txn, {
-    compare,
-    success: success.slice(0, isMove ? 2 : 1),
-    failure: [{ request_range: { key: to, count_only: true } }],
-  });
-  if (succeeded) return header!.revision;
-  const cause = responses[0].response_range!.count > 0n ? `${shownKey(to)} exists` : `${shownKey(key)} has changed`;
+    { key, current: { mod_revision: revision }, value: undefined, isKept: !isMove },
+  ]);
+  if (made !== undefined && made.changes[1].isKept !== isMove) return made.revision;
+  const { count } = await call(KV.range, { key: to, count_only: true });
+  const cause = count > 0n ? `${shownKey(to)} exists` : `${shownKey(key)} has changed`;
   throw new Error(`The key ${cause}, so nothing was written.`);
 }
 
@@ -126,7 +107,7 @@ async function readBefore(keys: readonly Uint8Array[], revision: bigint): Promis
       request_range: { key, revision: revision - 1n },
     }));
     try {
-      const { responses } = await etcd.call(KV.txn, { success }, { signal: readSignal() });
+      const { responses } = await call(KV.txn, { success });
       kvs.push(...responses.flatMap(({ response_range }) => response_range!.kvs));
       start += length;
     } catch (error) {
@@ -148,26 +129,6 @@ export async function countBelow(prefix: Uint8Array): Promise<{ keyCount: bigint
   return { keyCount: count, countedAt: header!.revision };
 }
 
-/**
- * Deletes a prefix, and rejects with an Error instead if one of its keys was created after the revision `countedAt`.
- * Resolves to the number of deleted keys, and the last revision at which they existed.
- */
-export async function deleteBelow(
-  prefix: Uint8Array,
-  countedAt: bigint,
-): Promise<{ deleted: bigint; revision: bigint }> {
-  const range = prefixRange(prefix);
-  const { succeeded, header, responses } = await writer.call(KV.txn, {
-    compare: [{ ...range, target: CREATE_REVISION, result: LESS, create_revision: countedAt + 1n }],
-    success: [{ request_delete_range: range }],
-  });
-  if (succeeded) return { deleted: responses[0].response_delete_range!.deleted, revision: header!.revision - 1n };
-  throw new Error(
-    "The folder has gained keys since they were counted, so nothing was deleted. Cancel and try again. " +
-      "If clients keep adding keys, use the command keelson del --prefix.",
-  );
-}
-
 /** Restores all keys that were below a prefix at `revision`. */
 export function restoreBelow(prefix: Uint8Array, revision: bigint): Promise<void> {
   return restoreAll(historySource(writer, prefix, Number(revision)));
@@ -187,7 +148,7 @@ async function restoreAll(source: Source): Promise<void> {
   const { skippedCount, existingCount } = await create(source, SKIP_LEASED);
   const existing = existingCount === 0
     ? ""
-    : `Left ${counted(existingCount, "key")} alone that had been created again, by a client or an earlier Undo.`;
+    : `Left ${counted(existingCount, "key")} alone that had been created again.`;
   if (skippedCount === 0 && existing === "") return;
   if (skippedCount === 0) throw new Error(existing);
   const keys = counted(skippedCount, "key");
@@ -213,7 +174,8 @@ async function create(source: Source, leases: LeasePolicy) {
     const plan = await planCreation(writer, page, leases);
     const outcome = await applyPlan(writer, plan);
     total += page.length;
-    createdCount += outcome.create;
+    // A key that is already as it was may come from a request whose response was lost.
+    createdCount += outcome.create + outcome.alreadyDone;
     skippedCount += plan.summary.leaseSkipped + plan.summary.liveLeaseSkipped + outcome.leaseSkipped;
   }
   return { createdCount, skippedCount, existingCount: total - createdCount - skippedCount };

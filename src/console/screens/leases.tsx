@@ -1,5 +1,5 @@
 import { leaseIdOf } from "../../base/text/scalars.ts";
-import { Inspect, Lease, type ListedLease, type ListLeasesResponse } from "../../client/messages/mod.ts";
+import { Inspect, type ListedLease, type ListLeasesResponse } from "../../client/messages/mod.ts";
 import {
   keysText,
   lockNamesOf,
@@ -13,6 +13,7 @@ import { prefixRange } from "../../client/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { singleSpan } from "../../base/key_spans.ts";
 import { ask } from "../parts/ask.tsx";
+import { revokeLease } from "../parts/attempts/mod.ts";
 import { restoreKeys } from "../parts/changes.ts";
 import {
   argument,
@@ -31,7 +32,7 @@ import { shownKey } from "../parts/names.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem, Table } from "../parts/screen.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
-import { readSignal, writer } from "../parts/writer.ts";
+import { call } from "../parts/writer.ts";
 import { go, href, route } from "../route.ts";
 import { etcd, mayChange, permitted, who } from "../session.ts";
 
@@ -172,17 +173,17 @@ function LeaseView({ name }: { readonly name: string }) {
         : `${keys} will be deleted with it, and its holder will see it expire. The keys can be restored, but without a lease.`,
       action: lease.keys.length === 0 ? "Revoke" : `Revoke, and delete ${keys}`,
       run: async () => {
-        const { keys } = await readLease(readerOf(readSignal()), ID);
-        const of = keysText(keys, keys.length, shownKey);
+        const now = await readLease(call, ID);
         const known = new Set(lease.keys.map(shownKey));
-        if (keys.some((key) => !known.has(shownKey(key)))) {
+        if (now.keys.some((key) => !known.has(shownKey(key)))) {
           throw new Error("The lease has gained keys, so it was not revoked.");
         }
-        const { header } = await writer.call(Lease.revoke, { ID });
+        const { keys, revision } = await revokeLease(ID, now.keys);
+        const of = keysText(keys, keys.length, shownKey);
         if (keys.length === 0) return { text: `Revoked ${name}` };
         return {
           text: `Revoked ${name} and deleted ${of}`,
-          undo: { of, run: () => restoreKeys(keys, header!.revision) },
+          undo: { of, run: () => restoreKeys(keys, revision) },
         };
       },
     });

@@ -35,7 +35,7 @@ export async function drafts(trial: Trial): Promise<void> {
     await Promise.all([page.waitForEvent("dialog"), page.reload()]);
     await shows("mine");
     await click("Save");
-    await sees(page, "Another client deleted this key");
+    await sees(page, "This key was deleted while you were editing");
     await pause(page);
     await click("Save");
     await sees(page, /^Saved as revision/);

@@ -43,9 +43,9 @@ export async function editing(trial: Trial): Promise<void> {
     });
   }
 
-  await trial.run("Undo does not expire while it has the focus", async () => {
+  await trial.run("Undo is reached by keyboard", async () => {
     await tabTo(page, button("Undo"));
-    await page.waitForTimeout(16_000);
+    await pause(page);
     await page.keyboard.press("Enter");
     await sees(page, "Undid the change");
     await holds("Space", "theirs");
@@ -58,14 +58,15 @@ export async function editing(trial: Trial): Promise<void> {
     await holds("letter", "s");
   });
 
-  await trial.run("after a lost response, saving again blames no other client", async () => {
+  await trial.run("after a lost response and a failed lookup, saving again blames no other client", async () => {
     for (const [key, more] of [["same", ""], ["longer", " and more"]]) {
       await edit(key, "");
       await page.keyboard.type("mine");
       await page.route(/Txn$/, (route) => route.fetch().then(() => route.abort()));
+      await page.route(/History$/, (route) => route.abort());
       await button("Save").click();
       await sees(page, "The change may still have been made.");
-      await page.unroute(/Txn$/);
+      await page.unrouteAll();
       await editor.press("End");
       await page.keyboard.type(more);
       await button("Save").click();

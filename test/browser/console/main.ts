@@ -20,12 +20,14 @@ import { drafts } from "./drafts.ts";
 import { editing } from "./editing.ts";
 import { useEveryScreen } from "./every_screen.ts";
 import { everyday } from "./everyday.ts";
+import { finding } from "./finding.ts";
 import { hostile, NAMES } from "./hostile.ts";
 import { interruptions } from "./interruptions.ts";
 import { failover, gaps, live } from "./live.ts";
 import { longRollback } from "./long_rollback.ts";
 import { much } from "./much.ts";
 import { backupToS3, demo, operating } from "./operating.ts";
+import { outcomes } from "./outcomes.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
 import { secret } from "./secret.ts";
@@ -64,6 +66,8 @@ try {
       gaps,
       failover,
       editing,
+      outcomes,
+      finding,
       operating,
       backupToS3,
       demo,

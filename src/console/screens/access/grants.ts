@@ -33,5 +33,7 @@ export async function changePermission(role: string, perm: Permission, change: "
   const replaced = before === undefined || before.permType === perm.permType
     ? ""
     : ` This replaces its permission to ${KINDS[before.permType].toLowerCase()}.`;
-  return { text: `The role ${role} ${held} ${rangeText(perm)}.${replaced}`, undo: { of: `the role ${role}`, run } };
+  // A repeated grant has changed nothing, so its undo could not either.
+  const undo = change === "grant" && before?.permType === perm.permType ? undefined : { of: `the role ${role}`, run };
+  return { text: `The role ${role} ${held} ${rangeText(perm)}.${replaced}`, undo };
 }

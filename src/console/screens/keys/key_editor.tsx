@@ -2,9 +2,8 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { utf8 } from "../../../base/bytes.ts";
 import { parseTtl } from "../../../base/text/duration.ts";
 import { Inspect, type KeyValue, KV } from "../../../client/messages/mod.ts";
-import { SKIP } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
-import { savedAs, saveValue } from "../../parts/changes.ts";
+import { afterOwnSaves, savedAs, saveValue } from "../../parts/changes.ts";
 import { type Format, formatsOf, SHOWN_SIZE_MAX, shownAs } from "../../../client/inspect/mod.ts";
 import { type Draft, dropDraft, findDraft, isTooLargeToStore, keepDraft } from "../../drafts.ts";
 import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_text.ts";
@@ -15,10 +14,9 @@ import { shownKey } from "../../parts/names.ts";
 import { Choice, Problem } from "../../parts/screen.tsx";
 import { useLatest } from "../../parts/use_loaded.ts";
 import { useProblem, write, type Written } from "../../parts/write.tsx";
-import { readSignal, writeSignal } from "../../parts/writer.ts";
+import { call } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
-import { transferDeadlineMs, within } from "../../deadline.ts";
-import { etcd, explain } from "../../session.ts";
+import { explain } from "../../session.ts";
 import { NameField } from "./name_field.tsx";
 
 /** The draft with which editing a key begins. Undefined if its value is not text, or too large. */
@@ -46,11 +44,11 @@ function confirmSave(
  * read from its history. `hadLease` is the fallback if that history has been compacted.
  */
 async function explainGone(key: Uint8Array, hadLease: boolean | undefined): Promise<string> {
-  const { changes } = await etcd.call(Inspect.history, { key, limit: 2n }, { signal: readSignal() });
+  const { changes } = await call(Inspect.history, { key, limit: 2n });
   const last = changes.find(({ is_delete }) => !is_delete);
   return (last === undefined ? hadLease : last.kv!.lease !== 0n)
     ? "This key had a lease, and expired or was deleted while you were editing. Saving again recreates it without a lease, so it never expires."
-    : "Another client deleted this key while you were editing. Saving again recreates it.";
+    : "This key was deleted while you were editing. Saving again recreates it.";
 }
 
 function confirmDiscard(draft: Draft | undefined, close: () => void): void {
@@ -143,7 +141,7 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
     const text = editor.current!.text();
     setProblem("");
     const saved = textToSave(base.current.text, text);
-    const revision = await saveValue(key, utf8(saved), expected.current);
+    const revision = await saveValue(key, utf8(saved), afterOwnSaves(key, expected.current));
     if (revision !== undefined) {
       base.current = { ...base.current, text: saved, revision: String(revision) };
       expected.current = revision;
@@ -154,7 +152,7 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
       if (latest === text) onClose();
       return savedAs(key, revision);
     }
-    const [now] = (await etcd.call(KV.range, { key }, { signal: readSignal() })).kvs;
+    const [now] = (await call(KV.range, { key })).kvs;
     const theirs = now && newDraft(now)?.text;
     const conflict = now === undefined
       ? await explainGone(key, base.current.hasLease)
@@ -199,19 +197,6 @@ function ttlOf(text: string): number | undefined {
   return seconds > 0 ? seconds : undefined;
 }
 
-/**
- * Creates a key, with a lease unless `ttl` is 0. Resolves to its revision, or to undefined if the key already exists.
- */
-async function createKey(key: Uint8Array, value: Uint8Array, ttl: number): Promise<bigint | undefined> {
-  if (ttl === 0) return await saveValue(key, value, 0n);
-  let isNew = false;
-  const entry = await etcd.update(key, (current) => {
-    isNew = current === undefined;
-    return isNew ? value : SKIP;
-  }, { ttl, signal: within(transferDeadlineMs(value.length), writeSignal()) });
-  return isNew ? BigInt(entry!.modRevision) : undefined;
-}
-
 export function NewKey({ folder }: { readonly folder: string }) {
   const [draft] = useState(() => findDraft());
   const [name, setName] = useState(draft?.name ?? folder);
@@ -240,7 +225,7 @@ export function NewKey({ folder }: { readonly folder: string }) {
     if (seconds === undefined) {
       return setProblem("The TTL must be a number of seconds or a duration such as 10m, or empty.");
     }
-    const revision = await createKey(key, utf8(saved), seconds);
+    const revision = await saveValue(key, utf8(saved), 0n, seconds);
     if (revision === undefined) return setProblem("This key already exists. Nothing was changed.");
     const latest = findDraft();
     dropDraft(latest);

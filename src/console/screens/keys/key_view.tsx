@@ -235,6 +235,7 @@ function askToTransfer(name: string, { key, mod_revision, lease }: KeyValue, act
       const to = keyBytes(field("to"));
       const other = shownKey(to);
       if (other === name) throw new Error("Enter another name.");
+      if (other.endsWith("/") && !name.endsWith("/")) throw new Error("Enter a name after the folder.");
       const revision = await transfer(key, mod_revision, to, { isMove, lease: field("lease") ? lease : 0n });
       go("keys", { key: other });
       if (!isMove) return savedAs(to, revision, `Created ${other} as a copy of ${name}.`);
