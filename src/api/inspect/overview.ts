@@ -25,8 +25,10 @@ import {
   type ClusterHealth,
   type ClusterMember,
   findingsOf,
+  leadersOf,
   type Measurements,
   nameOf,
+  STEP_DOWN_MS,
   summaryOf,
 } from "../../cluster/membership/mod.ts";
 import { fromApply } from "../errors.ts";
@@ -66,6 +68,8 @@ export class Overviews {
   #polledMs = -Infinity;
   #membershipFingerprint = "";
   #isPolling = false;
+  /** Since when every poll has found two leaders. */
+  #twoLeadersSinceMs: number | undefined;
 
   constructor(member: Member, clock: Clock, events: ClusterEvents | undefined) {
     this.#events = events;
@@ -78,7 +82,7 @@ export class Overviews {
     const wakeup = new Wakeup(call);
     this.#subscribers.add(wakeup);
     if (this.#timer === undefined) {
-      this.#latest = undefined;
+      this.#latest = this.#twoLeadersSinceMs = undefined;
       this.#timer = this.#clock.every(CHANGE_CHECK_MS, () => this.#tick());
     }
     this.#tick();
@@ -118,7 +122,11 @@ export class Overviews {
       const state = await this.#member.stateOf(member.id);
       return { member, state, tookMs: this.#clock.monotonicMs() - sinceMs, atMs: this.#clock.wallMs() };
     }));
-    this.#latest = create(OverviewResponseSchema, this.#overviewOf(reports));
+    const health = healthOf(reports, this.#member.facade.usage.revision);
+    const nowMs = this.#clock.monotonicMs();
+    this.#twoLeadersSinceMs = leadersOf(health).length > 1 ? this.#twoLeadersSinceMs ?? nowMs : undefined;
+    if (this.#twoLeadersSinceMs !== undefined && nowMs - this.#twoLeadersSinceMs < STEP_DOWN_MS) return;
+    this.#latest = create(OverviewResponseSchema, this.#overviewOf(reports, health));
     for (const { wake } of this.#subscribers) wake();
   }
 
@@ -144,9 +152,11 @@ export class Overviews {
     return withoutLocation({ ...overview, members, findings, keyCount });
   }
 
-  #overviewOf(reports: readonly MemberReport[]): MessageInitShape<typeof OverviewResponseSchema> {
+  #overviewOf(
+    reports: readonly MemberReport[],
+    health: ClusterHealth,
+  ): MessageInitShape<typeof OverviewResponseSchema> {
     const { clusterId, facade: { alarms, usage } } = this.#member;
-    const health = healthOf(reports, usage.revision);
     const { state, text, isServing } = summaryOf(health);
     const newest = reports.reduce(
       (most, { state }) => state !== undefined && state.commitIndex > most ? state.commitIndex : most,
@@ -204,10 +214,14 @@ function autopilotEventsOf(reports: readonly MemberReport[]): ClusterEvent[] {
   ).sort((a, b) => Number(b.timeMs - a.timeMs)).slice(0, AUTOPILOT_EVENTS_MAX);
 }
 
-/** Returns the backup status of the active archiver, or that of the first standby archiver if none is active. */
+/**
+ * Returns the backup status of the active archiver, or that of the first standby archiver if none is active. After a
+ * failover two can be active, and the one that has stored more is chosen.
+ */
 function backupOf(reports: readonly MemberReport[]): MemberState["backup"] {
   const backups = reports.flatMap(({ state }) => state?.backup ?? []);
-  return backups.find(({ isOnDuty }) => isOnDuty) ?? backups[0];
+  const active = backups.filter(({ isOnDuty }) => isOnDuty);
+  return active.sort((a, b) => Number(b.restorableMs - a.restorableMs))[0] ?? backups[0];
 }
 
 function problemOf({ name }: ClusterMember): string {

@@ -30,6 +30,9 @@ const DISK_REMEDY =
   `${KEPT_REMEDY}remove other files from the volume of the data directory, enlarge it, or delete keys and compact`;
 const FREE_QUOTA =
   "`space` shows what fills it. Run `compaction {upTo}`, which discards the history. If current values fill it, delete keys first, and take the new revision from `status`";
+const DISARM = "run `alarm disarm`, on etcd after `defrag`";
+/** This replaces the remedy of ALARM_NOSPACE once no member is near its quota. */
+export const QUOTA_FREED_REMEDY: string = `the quota has free space, so ${DISARM}`;
 const MEMORY_REMEDY = "compact the history, delete keys, or raise the memory limit";
 /** This remedy mentions `--archive`, without which `recover` would lose the writes that only the backup has. */
 export const RECOVER = "run `keelson recover` on a survivor, with `--archive URL` if there is a backup";
@@ -162,7 +165,7 @@ export const MEMBER_ROWS = {
   ALARM_NOSPACE: [
     "refusal",
     "has raised the alarm NOSPACE",
-    `${FREE_QUOTA}. Then run \`alarm disarm\`, on etcd after \`defrag\``,
+    `${FREE_QUOTA}. Then ${DISARM}`,
     "alarm NOSPACE is raised",
   ],
   ALARM_CORRUPT: [

@@ -3,7 +3,7 @@
 import { pause } from "../../io/system/clock/mod.ts";
 import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { EtcdError } from "../../client/mod.ts";
-import { summaryOf } from "../../cluster/membership/mod.ts";
+import { isFailure, summaryOf } from "../../cluster/membership/mod.ts";
 import {
   CommandError,
   type Console,
@@ -44,9 +44,7 @@ export async function showStatus(invocation: Invocation): Promise<number> {
     );
   }
   console.out(isForPrograms ? reportJson(seen) : screenOf(seen, style));
-  const { isServing, hasConflict, failsPuts, hasLapse } = summaryOf(seen);
-  const hasFailure = hasConflict || failsPuts || hasLapse;
-  return isServing && !hasFailure ? ExitCode.SUCCESS : ExitCode.ERROR;
+  return isFailure(summaryOf(seen)) ? ExitCode.ERROR : ExitCode.SUCCESS;
 }
 
 export async function statusOf(settings: ClientSettings): Promise<Survey> {

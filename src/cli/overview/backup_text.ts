@@ -1,10 +1,16 @@
+import { find } from "../../base/conditions/condition.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import type { Backup } from "../../client/messages/mod.ts";
 import type { Survey } from "./survey.ts";
 
 /** Describes the continuous backup in one line, whatever its state. Its problems are findings of their own. */
-export function backupText({ backup }: Survey): string {
+export function backupText({ backup, members }: Survey): string {
+  const hasVanished = members.some(({ conditions }) => find(conditions, "BACKUP_VANISHED"));
+  return `${hasVanished ? "earlier states were deleted; now " : ""}${stateText(backup)}`;
+}
+
+function stateText(backup: Survey["backup"]): string {
   if (backup === undefined) return "unknown, since not every member has reported on it";
   if (backup === "none") return "none; no member has --backup-to";
   const { restorable_ms: restorableMs, lag_ms: lagMs, verified_ms: verifiedMs } = backup;

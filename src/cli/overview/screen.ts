@@ -4,7 +4,7 @@ import { styleText } from "node:util";
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { timeText } from "../../base/text/time_text.ts";
-import { type Finding, findingsOf, nameOf, summaryOf } from "../../cluster/membership/mod.ts";
+import { type Finding, findingsOf, isFailure, nameOf, summaryOf } from "../../cluster/membership/mod.ts";
 import { alignLeft, columnWidth } from "../../terminal/output/mod.ts";
 import { backupText } from "./backup_text.ts";
 import type { Survey, SurveyedMember } from "./survey.ts";
@@ -30,7 +30,7 @@ const AUTOPILOT_EVENTS_SHOWN = 10;
 const HEADER = ["", "MEMBER", "ROLE", "VERSION", "LATENCY", "BEHIND", "DATA", "ENDPOINT"];
 
 export function screenOf(survey: Survey, style: Style): string {
-  const { text, isServing, hasConflict } = summaryOf(survey);
+  const summary = summaryOf(survey);
   const newest = Math.max(0, ...survey.members.map(({ response }) => response?.commitIndex ?? 0));
   const rows = [HEADER, ...survey.members.map((member) => rowOf(member, newest))];
   const widths = HEADER.map((_, column) => columnWidth(rows.map((row) => row[column])));
@@ -41,7 +41,7 @@ export function screenOf(survey: Survey, style: Style): string {
   });
   const revision = Math.max(0, ...survey.members.map(({ response }) => response?.revision ?? 0));
   const findings = findingsOf(survey).filter(({ code }) => code !== "CLUSTER_DOWN");
-  const verdict = isServing && !hasConflict ? style.good(text) : style.bad(text);
+  const verdict = isFailure(summary) ? style.bad(summary.text) : style.good(summary.text);
   const { clusterId } = survey;
   return [
     ...clusterId === undefined ? [verdict] : [

@@ -1,6 +1,6 @@
 /** Collects the current status of every member of a cluster. */
 
-import { timeoutSignal } from "../../io/system/clock/mod.ts";
+import { pause, timeoutSignal } from "../../io/system/clock/mod.ts";
 import {
   type Condition,
   condition,
@@ -21,7 +21,13 @@ import {
   Maintenance,
   type Member,
 } from "../../client/messages/mod.ts";
-import type { ClusterHealth, MemberHealth, Stray } from "../../cluster/membership/mod.ts";
+import {
+  type ClusterHealth,
+  leadersOf,
+  type MemberHealth,
+  STEP_DOWN_MS,
+  type Stray,
+} from "../../cluster/membership/mod.ts";
 import {
   type ClientSettings,
   diagnose,
@@ -73,6 +79,13 @@ export interface Survey extends ClusterHealth {
  * member list is unavailable and no endpoint reports a condition that explains why.
  */
 export async function survey(settings: ClientSettings): Promise<Survey> {
+  const first = await surveyOnce(settings);
+  if (leadersOf(first).length <= 1) return first;
+  await pause(STEP_DOWN_MS);
+  return await surveyOnce(settings);
+}
+
+async function surveyOnce(settings: ClientSettings): Promise<Survey> {
   const caller = openCaller(settings);
   try {
     const deadline = () => ({ signal: timeoutSignal(settings.commandTimeoutMs) });

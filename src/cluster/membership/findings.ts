@@ -14,7 +14,7 @@ import {
   withRevision,
 } from "../../base/conditions/condition.ts";
 import { OUT_OF_SERVICE } from "../../base/conditions/impairments.ts";
-import { AUTOPILOT_REMEDIES, STATUS_ROWS } from "../../base/conditions/table.ts";
+import { AUTOPILOT_REMEDIES, QUOTA_FREED_REMEDY, STATUS_ROWS } from "../../base/conditions/table.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { FSYNC_WARNING_MS, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { type ClusterHealth, isAlarm, judged, type MemberHealth, nameOf, type Stray, summaryOf } from "./health.ts";
@@ -41,11 +41,22 @@ export function about(subject: string, found: Found): Finding[] {
 
 export function findingsOf(cluster: ClusterHealth): Finding[] {
   const revision = Math.max(0, ...cluster.members.map(({ response }) => response?.revision ?? 0));
-  const found = allFindingsOf(cluster);
-  // The alarm has the remedy for a full quota, and the members' warnings would repeat it.
-  const isFull = find(found, "ALARM_NOSPACE") !== undefined;
-  return found.map((one) => isFull && one.code === "QUOTA_LOW" ? { ...one, remedy: undefined } : one)
-    .map((one) => revision > 0 ? withRevision(one, revision) : one);
+  const found = allFindingsOf(cluster).map((one) => revision > 0 ? withRevision(one, revision) : one);
+  return withOneQuotaRemedy(found, cluster);
+}
+
+/**
+ * The alarm has the remedy for a full quota, and the members' warnings would repeat it. Once space is free again, only
+ * the remedy's last step is left. etcd before 3.6 does not report its quota, so nothing shows that.
+ */
+function withOneQuotaRemedy(found: Finding[], { members }: ClusterHealth): Finding[] {
+  if (find(found, "ALARM_NOSPACE") === undefined) return found;
+  const isMeasured = members.some(({ response }) => response?.quotaSize || response?.keelsonVersion);
+  const isFreed = isMeasured && find(found, "QUOTA_LOW") === undefined;
+  return found.map((one) => {
+    if (one.code === "QUOTA_LOW") return { ...one, remedy: undefined };
+    return isFreed && one.code === "ALARM_NOSPACE" ? { ...one, remedy: QUOTA_FREED_REMEDY } : one;
+  });
 }
 
 function hasAutopilot(members: readonly MemberHealth[]): boolean {

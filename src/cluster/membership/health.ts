@@ -110,6 +110,11 @@ export interface Summary {
   readonly hasLapse: boolean;
 }
 
+/** Whether `status` fails. */
+export function isFailure({ isServing, hasConflict, failsPuts, hasLapse }: Summary): boolean {
+  return !isServing || hasConflict || failsPuts || hasLapse;
+}
+
 type Verdict = readonly [state: Summary["state"], detail: string];
 
 export function nameOf({ id, name }: Pick<MemberHealth, "id" | "name">): string {
@@ -126,7 +131,21 @@ export function judged({ response, conditions }: MemberHealth): readonly Conditi
   return response ? conditions : conditions.filter((one) => isConflict(one) || one.code === "FALLING_BEHIND");
 }
 
-const isCounted = ({ conditions }: MemberHealth): boolean => !impairmentsIn(conditions).some((one) => one.isUncounted);
+/** Judges a member that names a leader. It may still report NO_LEADER, which ends only with its next tick. */
+function isCounted({ conditions }: MemberHealth): boolean {
+  return !impairmentsIn(conditions.filter(({ code }) => code !== "NO_LEADER")).some((one) => one.isUncounted);
+}
+
+/**
+ * A leader that was paused or cut off calls itself the leader until it hears from a peer again. So an observer reports
+ * two leaders only if it still sees them after this time.
+ */
+export const STEP_DOWN_MS = 1000;
+
+/** Returns the names of the members that call themselves the leader. */
+export function leadersOf({ members }: ClusterHealth): string[] {
+  return members.filter(({ id, response }) => response?.leader === id).map(nameOf);
+}
 
 export function summaryOf(cluster: ClusterHealth): Summary {
   const { members, strays = [], tenantConditions = [] } = cluster;
@@ -135,7 +154,7 @@ export function summaryOf(cluster: ClusterHealth): Summary {
     ...strays.flatMap(({ conditions }) => conditions.filter(isConflict)),
     ...tenantConditions,
   ];
-  const leaders = members.filter(({ id, response }) => response?.leader === id).map(nameOf);
+  const leaders = leadersOf(cluster);
   const conflict = leaders.length > 1 ? `two leaders, ${leaders.join(" and ")}` : conflictIn(all);
   let [state, detail] = members.length > 0 ? countMembers(members) : unlisted(strays);
   const isStuck = cluster.isProposalStuck === true;
@@ -194,12 +213,13 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
   const isProblem = ({ code, severity }: Condition): boolean =>
     severity === "problem" && code !== "NO_LEADER" && code !== "REVOCATIONS_UNENFORCED";
   const unenforced = find(members.flatMap(judged), "REVOCATIONS_UNENFORCED");
-  const ill = members.filter((one) =>
-    one.response !== undefined && (one.conditions.some(isProblem) || !isCounted(one))
-  );
+  const flawOf = (member: MemberHealth): string[] => {
+    if (member.conditions.some(isProblem)) return [`${nameOf(member)} has a problem`];
+    return isCounted(member) ? [] : [`${nameOf(member)} is catching up`];
+  };
   return [
     ...idle.length > 0 ? [`${idle.join(", ")} does not serve`] : [],
-    ...ill.map((member) => `${nameOf(member)} has a problem`),
+    ...members.filter(({ response }) => response !== undefined).flatMap(flawOf),
     ...unenforced ? [fill("revoked certificates are accepted by {members}", unenforced.facts)] : [],
     ...tenantConditions.some(({ effect }) => effect === "refusal") ? ["tenants' puts are refused"] : [],
   ];

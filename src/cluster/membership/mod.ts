@@ -34,9 +34,12 @@ export { about, type Finding, findingsOf } from "./findings.ts";
 export {
   clockOffsetOf,
   type ClusterHealth,
+  isFailure,
+  leadersOf,
   type Measurements,
   type MemberHealth,
   nameOf,
+  STEP_DOWN_MS,
   type Stray,
   summaryOf,
 } from "./health.ts";

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { Inspect, type OverviewResponse, Role } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
@@ -60,5 +60,22 @@ test("the overview promises no fault tolerance while two followers cannot connec
   const { summary, findings } = (await cluster.wait(openOverview(cluster, leader).receive()))!;
   expect(summary).toStartWith("Degraded: 3 of 3 members up, no fault tolerance");
   expect(findings.map(({ code }) => code)).toEqual(["PEERS_UNREACHED", "PEERS_UNREACHED"]);
+  await cluster.stopAll();
+});
+
+test("two leaders are reported only if they last", async () => {
+  const cluster = await SimulatedCluster.start(3);
+  const [witness, other] = cluster.others(await cluster.untilLeader());
+  const member = witness.running;
+  const stateOf = member.stateOf.bind(member);
+  let claimCount = 1;
+  spyOn(member, "stateOf").mockImplementation(async (id) => {
+    const state = await stateOf(id);
+    return state && id === other.running.id && claimCount-- > 0 ? { ...state, leaderId: id } : state;
+  });
+  const stream = openOverview(cluster, witness);
+  expect((await cluster.wait(stream.receive()))!.summary).toStartWith("Healthy");
+  claimCount = Infinity;
+  expect((await cluster.wait(stream.receive()))!.summary).toStartWith("Unhealthy: two leaders");
   await cluster.stopAll();
 });

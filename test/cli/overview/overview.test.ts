@@ -184,6 +184,31 @@ test("a healthy cluster has no findings, and each ill has one with its remedy", 
   ]);
 });
 
+test("once the quota has free space, the alarm's remedy is only to disarm it", () => {
+  const remedy = (sizes: Partial<EndpointStatus>) =>
+    findingsOf(cluster(member("a", { ...sizes, errors: ["memberID:97 alarm:NOSPACE"] }))).at(-1)!.remedy;
+  expect(remedy({ quotaSize: 1000, dataSize: 100 }))
+    .toBe("the quota has free space, so run `alarm disarm`, on etcd after `defrag`");
+  expect(remedy({ quotaSize: 1000, dataSize: 850 })).toContain("`compaction 7`");
+  expect(remedy({ quotaSize: 0, dataSize: 100, keelsonVersion: null })).toContain("`compaction 7`");
+});
+
+test("a member that has just found its leader has no problem, and one that starts is catching up", () => {
+  const withC = (one: Condition) =>
+    cluster(member("a", {}), member("b", {}), { ...member("c", {}), conditions: [one] });
+  const elected = withC(conditionOf("NO_LEADER"));
+  expect([summaryOf(elected).text, told(elected)]).toEqual(["Healthy: 3 of 3 members up, tolerates 1 failure", []]);
+  expect(summaryOf(withC(conditionOf("STARTING"))).text)
+    .toBe("Degraded: 3 of 3 members up, no fault tolerance; c is catching up");
+});
+
+test("a deleted backup is named in the line on the backup, and the verdict is not green", () => {
+  const survey = cluster({ ...member("a", {}), conditions: [conditionOf("BACKUP_VANISHED")] });
+  const screen = screenOf(survey, { ...styleOf(false), bad: (text) => `[${text}]` });
+  expect(screen).toStartWith("[Degraded: ");
+  expect(screen).toContain("Backup: earlier states were deleted; now ");
+});
+
 test("a lost majority is told of `recover`, and not of changes that need a leader", () => {
   const remedies = findingsOf(cluster(member("a", { leader: 0n }), member("b"), member("c"))).map(({ remedy }) =>
     remedy
