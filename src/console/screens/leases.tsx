@@ -87,6 +87,13 @@ export function Leases() {
                   {page.more && <a href={pageAfter(id(page.leases.at(-1)!.id))}>Next page</a>}
                 </div>
               )}
+              {isLocks && (
+                <p class="tools quiet">
+                  <span>
+                    A lock that is a single key is listed under <a href={href("leases")}>Leases</a>.
+                  </span>
+                </p>
+              )}
               {isLocks
                 ? <QueueList page={page} chosen={lock} after={after} />
                 : <LeaseList page={page} chosen={lease} after={after} />}
@@ -222,10 +229,10 @@ function QueueList({ page, chosen, after }: ListProps) {
   const isCut = page.leases.some(({ keys, key_count }) => keys.length < key_count);
   if (page.lease_count === 0n) {
     return (
-      <Empty title={who.value!.is_admin ? "No locks are held" : "No lock that you may read is held"}>
+      <Empty title={who.value!.is_admin ? "No locks found" : "No locks found that you may read"}>
         <p>
           A key counts as a lock or an election if its name ends in a slash and its lease's ID in hexadecimal, as etcd's
-          clients name it. Locks of other kinds appear only under Leases. Try it:
+          clients name it. Try it:
         </p>
         <pre class="code" tabIndex={0}>{keelson()} lock nightly</pre>
       </Empty>

@@ -10,7 +10,7 @@ import { relearnWho, writer } from "../../parts/writer.ts";
 import { go, href, route } from "../../route.ts";
 import { etcd, mayAdminister, mayWrite, who, writeCount } from "../../session.ts";
 import { askToEnable } from "./enabling.tsx";
-import type { Names } from "./permissions.ts";
+import { type Names, ROOT } from "./permissions.ts";
 import { NewRole, RoleView } from "./role_view.tsx";
 import { NewUser, UserView } from "./user_view.tsx";
 
@@ -50,9 +50,14 @@ export function Access() {
         commands={commandsOf(user, role, isRoles)}
       >
         <button type="button" onClick={() => writeCount.value++}>Refresh</button>
-        {!isEnabled && !mayWrite.value && (
+        {!isEnabled && !mayWrite.value && names !== undefined && (
           <span class="quiet">
-            This console is read-only. To enable it, run <code>{keelson()} auth enable</code>.
+            To enable it, run {!names.users.includes(ROOT) && (
+              <>
+                <code>{keelson()} user add {ROOT}</code>, then{" "}
+              </>
+            )}
+            <code>{keelson()} auth enable</code>.
           </span>
         )}
         {mayChange && (isEnabled

@@ -123,8 +123,9 @@ function Grant({ role }: { readonly role: string }) {
   const [scope, setScope] = useState<string>(SCOPES[0]);
   const [text, setText] = useState("");
   const isPrefix = scope === SCOPES[0];
-  const isAll = scope === SCOPES[2];
-  const key = isAll ? NOTHING : keyBytes(text);
+  // Requests shows a prefix with a final "*". A prefix that really ends in that character is typed with \x2a.
+  const key = scope === SCOPES[2] ? NOTHING : keyBytes(isPrefix ? text.replace(/\*$/, "") : text);
+  const isAll = key.length === 0;
   const submit = async (field: (name: string) => string) => {
     const permType = Number(field("kind"));
     const perm = { permType, ...isPrefix || isAll ? prefixRange(key) : { key, range_end: NOTHING } };
@@ -150,7 +151,7 @@ function Grant({ role }: { readonly role: string }) {
         <select aria-label="Key range" value={scope} onChange={(event) => setScope(event.currentTarget.value)}>
           {SCOPES.map((scope) => <option key={scope}>{scope}</option>)}
         </select>
-        {!isAll && (
+        {scope !== SCOPES[2] && (
           <input
             class="mono"
             aria-label="Key"

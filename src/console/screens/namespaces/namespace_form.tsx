@@ -2,7 +2,6 @@
 
 import { keyBytes, shellWord } from "../../../base/text/key_text.ts";
 import { type LimitRow, NAMESPACE_LIMITS, quotaWarning } from "../../../base/namespace_limits.ts";
-import { parseSize } from "../../../base/text/size.ts";
 import { KV, type NamespaceLimits, type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
@@ -14,6 +13,7 @@ import type { Written } from "../../parts/write.tsx";
 import { readSignal, writer } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
 import { etcd, mayWrite } from "../../session.ts";
+import { parseLimit } from "./limit_text.ts";
 
 const LABELS: Readonly<Record<LimitRow["name"], readonly [label: string, hint: string]>> = {
   bytes: ["Storage quota", "Live data, such as 500 MB"],
@@ -101,19 +101,10 @@ function LimitField({ limit, value }: { readonly limit: LimitRow; readonly value
 
 /** Returns only the changed limits, so that a child keeps inheriting the others. Throws an Error for a bad value. */
 function changedLimits(form: ReadField, initial: NamespaceLimits | undefined): Partial<NamespaceLimits> {
-  return Object.fromEntries(NAMESPACE_LIMITS.flatMap((limit) => {
-    const { field, kind } = limit;
-    const value = kind === "switch" ? form(field) !== "" : amountOf(limit, form(field).trim());
+  return Object.fromEntries(NAMESPACE_LIMITS.flatMap(({ field, kind, name }) => {
+    const value = kind === "switch" ? form(field) !== "" : parseLimit(form(field).trim(), kind, LABELS[name][0]);
     return Number(value) === Number(initial?.[field] ?? 0) ? [] : [[field, value]];
   }));
-}
-
-function amountOf({ kind, name }: LimitRow, text: string): bigint {
-  const amount = kind === "size" ? parseSize(text || "0") : /^\d*$/.test(text) ? Number(text) : undefined;
-  if (amount !== undefined && Number.isSafeInteger(amount)) return BigInt(amount);
-  throw new Error(
-    `${LABELS[name][0]} must be ${kind === "size" ? "a size such as 500 MB or 2 GiB" : "a whole number"}, or empty.`,
-  );
 }
 
 async function create(field: ReadField): Promise<Written> {
