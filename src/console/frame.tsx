@@ -7,6 +7,7 @@ import { showCommands, ShownCommands } from "./parts/command.tsx";
 import { drafts, dropDraft } from "./drafts.ts";
 import { forgetKept } from "./kept.ts";
 import { usePagePosition } from "./page_position.ts";
+import { isQuotaLow } from "./parts/findings.tsx";
 import { followedBy } from "./parts/format.ts";
 import { Icon, Mark } from "./parts/icons.tsx";
 import { dismissNotice, ShownNotice } from "./parts/notice.tsx";
@@ -170,7 +171,9 @@ function Bar() {
     return banner("bad", "The cluster has no leader, so writes are unavailable.", "overview");
   }
   if (state.quota?.is_alarm_raised) {
-    return banner("bad", "The quota is exceeded, so writes are rejected.", "space", "Free up space");
+    return isQuotaLow()
+      ? banner("bad", "The quota is exceeded, so writes are rejected.", "space", "Free up space")
+      : banner("bad", "Writes are rejected until the alarm NOSPACE is disarmed.", "space");
   }
   // The Overview screen already shows this summary.
   if (!state.is_healthy && route.value.screen !== "overview") {

@@ -1,7 +1,10 @@
-/** The member's findings, with the same advice as `keelson status` gives. */
+/** The member's findings, with the advice of `keelson status`. Where the console has buttons for that, it names them. */
 
 import type { ComponentChildren } from "preact";
 import type { Finding } from "../../client/messages/mod.ts";
+import { overview } from "../cluster.ts";
+import { href, route } from "../route.ts";
+import { mayAdminister } from "../session.ts";
 import { sentence } from "./format.ts";
 import { Icon } from "./icons.tsx";
 
@@ -16,7 +19,8 @@ interface FindingCardProps {
 
 export function FindingCard({ group, children }: FindingCardProps) {
   const [{ severity, about, what }, ...others] = group;
-  const remedies = [...new Set(group.map(({ remedy }) => remedy))];
+  const ownRemedy = quotaRemedyOf(group[0]);
+  const remedies = new Set(group.map(({ remedy }) => ownRemedy ?? remedy));
   const isProblem = severity === PROBLEM;
   return (
     <li class={isProblem ? "bad" : ""}>
@@ -33,10 +37,31 @@ export function FindingCard({ group, children }: FindingCardProps) {
           {others.map(({ about, what }, index) => <p key={index} class="wrap">{about} {what}</p>)}
         </details>
       )}
-      {remedies.map((remedy) => <Remedy key={remedy} text={remedy} />)}
+      {[...remedies].map((remedy) => <Remedy key={remedy} text={remedy} />)}
+      {ownRemedy !== undefined && route.value.screen !== "space" && (
+        <p>
+          <a href={href("space")}>Go to Space</a>
+        </p>
+      )}
       {children}
     </li>
   );
+}
+
+/** Whether a member is near its quota. Otherwise a NOSPACE alarm only has to be disarmed. */
+export function isQuotaLow(): boolean {
+  return overview.value!.findings.some(({ code }) => code === "QUOTA_LOW");
+}
+
+/** Returns undefined unless the finding has a remedy about the quota, and the user has the buttons of Space. */
+function quotaRemedyOf({ code, remedy }: Finding): string | undefined {
+  if (remedy === "" || !mayAdminister.value) return undefined;
+  const free = "Press “Compact history”. If current values fill the quota, delete keys first.";
+  if (code === "QUOTA_LOW") return `${free} Or raise --quota-backend-bytes.`;
+  if (code !== "ALARM_NOSPACE") return undefined;
+  const hasEtcd = overview.value!.members.some((member) => member.is_up && !member.is_keelson);
+  const disarm = `${hasEtcd ? "run `defrag` on etcd, and " : ""}press “Disarm the alarm”.`;
+  return isQuotaLow() ? `${free} Then ${disarm}` : `The quota has free space, so ${disarm}`;
 }
 
 /** Shows a remedy, with the text between backticks formatted as code. */

@@ -1,12 +1,11 @@
 import { type Signal, signal } from "@preact/signals";
 import { useState } from "preact/hooks";
 import type { Backup } from "../../client/messages/mod.ts";
-import { asConditions, find } from "../../base/conditions/condition.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
-import { parseJson } from "../../base/text/json_text.ts";
 import { overview, overviewProblem } from "../cluster.ts";
 import { Kept } from "../kept.ts";
 import { word } from "../parts/command.tsx";
+import { FindingCard } from "../parts/findings.tsx";
 import { ago, counted, duration, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { Empty, Fact, Head, Problem } from "../parts/screen.tsx";
@@ -20,6 +19,13 @@ const RESTORABLE_AGE_MS_MAX = 600_000;
  * default --backup-interval. A longer interval can cause that lag too, so the bar on every screen ignores this limit.
  */
 const FAILING_LAG_MS = 15_000;
+
+/** The verdicts for the findings that last until an operator acts, by their codes. The first that applies is shown. */
+const FAULTS: Readonly<Record<string, string>> = {
+  BACKUP_NOT_OWNED: "Nothing is being stored: another cluster or history owns the backup",
+  BACKUP_SCATTERED: "The members do not share the backup's directory",
+  BACKUP_VANISHED: "The earlier backup was deleted",
+};
 
 /** Returns the flags that read the backup. They have placeholders for non-administrators, who are told no paths. */
 function fromFlag(): string {
@@ -41,8 +47,6 @@ export function Backups() {
           ? <p class="quiet">Loading</p>
           : state.backup === undefined
           ? <NoBackup />
-          : state.backup.is_foreign
-          ? <ForeignBackup />
           : <BackupView backup={state.backup} />}
       </div>
     </>
@@ -65,21 +69,6 @@ function NoBackup() {
   );
 }
 
-function ForeignBackup() {
-  const member = overview.value!.members.find(({ backup }) => backup?.is_foreign);
-  const conditions = asConditions(parseJson(member?.conditions ?? "")) ?? [];
-  const obstacle = find(conditions, "BACKUP_NOT_OWNED");
-  return (
-    <div class="section">
-      <p class="verdict bad" role="status">
-        <Icon name="bad" />
-        Nothing is being stored: another cluster or history owns the backup
-      </p>
-      {obstacle !== undefined && <p>{member!.name} {obstacle.text}. Remedy: {obstacle.remedy}.</p>}
-    </div>
-  );
-}
-
 function isFailing(backup: Backup): boolean {
   return backup.failure_count > 0n && (backup.first_ms === 0n || backup.lag_ms >= FAILING_LAG_MS);
 }
@@ -92,16 +81,23 @@ export function isBackupBehind(backup: Backup): boolean {
 
 function BackupView({ backup }: { readonly backup: Backup }) {
   const { first_ms: firstMs, base_ms: baseMs, verified_ms: verifiedMs, restorable_ms: restorableMs, timeline } = backup;
-  const isLate = isBackupBehind(backup) || isFailing(backup);
-  const keeper = overview.value!.members.find((member) => member.backup?.is_on_duty)?.name;
+  const isLate = !backup.is_foreign && (isBackupBehind(backup) || isFailing(backup));
+  const { members, findings } = overview.value!;
+  const keeper = members.find(({ backup: own }) => own?.is_on_duty && own.restorable_ms === restorableMs)?.name;
+  const faults = Object.keys(FAULTS).map((code) => findings.filter((one) => one.code === code))
+    .filter((group) => group.length > 0);
+  const isBad = isLate || faults.length > 0 || overviewProblem.value !== "";
   return (
     <>
       <div class="section">
-        <p class={`verdict ${isLate ? "bad" : firstMs > 0n ? "good" : ""}`} role="status">
-          {(isLate || firstMs > 0n) && <Icon name={isLate ? "bad" : "good"} />}
+        <p class={`verdict ${isBad ? "bad" : firstMs > 0n ? "good" : ""}`} role="status">
+          {(isBad || firstMs > 0n) && <Icon name={isBad ? "bad" : "good"} />}
           {overviewProblem.value !== "" && "Last known state: "}
-          {verdictOf(backup, isLate)}
+          {faults.length > 0 && !isLate ? FAULTS[faults[0][0].code] : verdictOf(backup, isLate)}
         </p>
+        {faults.length > 0 && (
+          <ul class="findings">{faults.map((group) => <FindingCard key={group[0].code} group={group} />)}</ul>
+        )}
         {isLate
           ? (
             <p>
@@ -109,10 +105,10 @@ function BackupView({ backup }: { readonly backup: Backup }) {
               has the cause. Nothing is lost while the members keep their disks.
             </p>
           )
-          : keeper !== undefined && (
+          : keeper !== undefined && !backup.is_foreign && (
             <p class="quiet">
               Stored by {keeper}
-              {timeline !== "" && ` in timeline ${timeline}`}.{overview.value!.members.length > 1 &&
+              {timeline !== "" && ` in timeline ${timeline}`}.{members.length > 1 &&
                 " Another member takes over if it stops."}
             </p>
           )}
@@ -126,7 +122,7 @@ function BackupView({ backup }: { readonly backup: Backup }) {
         <>
           <dl class="figures">
             <Fact name="Restorable up to" note={time(restorableMs)}>{ago(restorableMs)}</Fact>
-            <Fact name="Timeline reaches back" note={time(firstMs)}>
+            <Fact name="Timeline reaches back" note={time(firstSecondOf(backup))}>
               {duration((Date.now() - Number(firstMs)) / 1000)}
             </Fact>
             <Fact name="Last base" note={time(baseMs)}>{ago(baseMs)}</Fact>
@@ -134,7 +130,7 @@ function BackupView({ backup }: { readonly backup: Backup }) {
               {verifiedMs === 0n ? "None recorded" : `From ${ago(verifiedMs)}`}
             </Fact>
           </dl>
-          {restorableMs > 0n && <Restore restorableMs={Number(restorableMs)} />}
+          {restorableMs > 0n && <Restore key={timeline} backup={backup} />}
         </>
       )}
     </>
@@ -157,28 +153,46 @@ function verdictOf(backup: Backup, isLate: boolean): string {
   return lagMs < 1000n ? "Every change is stored" : `Every change is stored, except for the last ${lag}`;
 }
 
+/** Returns the first whole second that the timeline can restore, since the page shows and takes no milliseconds. */
+function firstSecondOf({ first_ms: firstMs }: Backup): number {
+  return Math.ceil(Number(firstMs) / 1000) * 1000;
+}
+
 const typedTimes = new Kept<Signal<string | undefined>>(1);
 
 /** Shows the restore command for a local time that the user picks. */
-function Restore({ restorableMs }: { readonly restorableMs: number }) {
+function Restore({ backup }: { readonly backup: Backup }) {
+  const restorableMs = Number(backup.restorable_ms);
   // Only the latest time is known to be restorable, since a timeline may have gaps. It is kept to the millisecond,
   // because a new backup may not reach back to the start of that second.
-  const [suggestedMs] = useState(restorableMs);
+  const [suggestedMs, setSuggestedMs] = useState(restorableMs);
   const typed = typedTimes.get("", () => signal(undefined));
   const moment = new Date(typed.value ?? suggestedMs);
   const isTime = !Number.isNaN(moment.getTime());
+  const chooseLatest = () => {
+    typed.value = undefined;
+    setSuggestedMs(restorableMs);
+  };
   return (
     <section class="section" aria-labelledby="restore">
       <h2 id="restore">Restore a moment</h2>
-      <label class="check">
-        As it was at
-        <input
-          type="datetime-local"
-          step={1}
-          value={typed.value ?? localText(suggestedMs)}
-          onInput={(event) => typed.value = event.currentTarget.value}
+      <div class="tools">
+        <label class="check">
+          As it was at
+          <input
+            type="datetime-local"
+            step={1}
+            value={typed.value ?? localText(suggestedMs)}
+            onInput={(event) => typed.value = event.currentTarget.value}
+          />
+        </label>
+        <button type="button" onClick={chooseLatest}>Latest</button>
+      </div>
+      {typed.value !== undefined && moment.getTime() < backup.first_ms && (
+        <Problem
+          text={`This timeline begins at ${time(firstSecondOf(backup))}. Only an earlier one can restore that time.`}
         />
-      </label>
+      )}
       {moment.getTime() > restorableMs && (
         <Problem text={`The backup is restorable only up to ${time(restorableMs)}.`} />
       )}
@@ -190,9 +204,8 @@ function Restore({ restorableMs }: { readonly restorableMs: number }) {
       <p class="quiet">
         This reports what would be restored, and writes nothing. Replace <code>--dry-run</code> with{" "}
         <code>--data-dir restored</code>{" "}
-        to create the data directory of a new member. This cluster is not affected. A time before the current timeline
-        selects the timeline that was live then. For an object store, the command needs the same environment variables
-        as the members.
+        to create the data directory of a new member. This cluster is not affected. For an object store, the command
+        needs the same environment variables as the members.
       </p>
     </section>
   );

@@ -56,13 +56,18 @@ function formatOf(name: string): (value: number) => string {
 export function Metrics() {
   const { get } = route.value;
   const isDay = get("span") === "day";
-  const members = overview.value?.members.filter((member) => member.is_keelson && member.is_up) ?? [];
+  // A member that is down stays in the list, although its program is then unknown.
+  const members = overview.value?.members.filter((member) => member.is_keelson || !member.is_up) ?? [];
   // Behind a load balancer, `who` alternates between members.
   const [firstId] = useState(who.value!.member_id);
-  const shownId = members.find((member) => id(member.member_id) === get("member"))?.member_id ?? firstId;
+  const shownId = get("member") || id(firstId);
+  const shown = members.find((member) => id(member.member_id) === shownId);
   const { value: series, problem } = useLoaded(
-    (signal) => etcd.call(Inspect.series, { is_day: isDay, member_id: shownId }, { signal }),
-    [isDay, shownId],
+    async (signal) =>
+      shown?.is_up
+        ? await etcd.call(Inspect.series, { is_day: isDay, member_id: shown.member_id }, { signal })
+        : undefined,
+    [isDay, shownId, shown?.is_up],
     REFRESH_MS,
   );
   const [cursor, setCursor] = useState<number>();
@@ -74,15 +79,17 @@ export function Metrics() {
         title="Metrics"
         sub={series !== undefined && cursor !== undefined &&
           time(Number(series.start_ms) + cursor * Number(series.step_ms))}
-        commands={commandsOf(isDay, members.find((member) => member.member_id === shownId && shownId !== firstId))}
+        commands={commandsOf(isDay, shown?.member_id === firstId ? undefined : shown)}
       >
-        {members.length > 1 && (
+        {members.some((member) => member !== shown) && (
           <select
             aria-label="Member"
-            value={id(shownId)}
+            value={shownId}
             onChange={(event) => replace("metrics", { span: get("span"), member: event.currentTarget.value })}
           >
-            {members.map(({ member_id, name }) => <option key={member_id} value={id(member_id)}>{name}</option>)}
+            {members.map(({ member_id, name }) => (
+              <option key={member_id} value={id(member_id)}>{name || id(member_id)}</option>
+            ))}
           </select>
         )}
         <Choice
@@ -94,6 +101,11 @@ export function Metrics() {
       </Head>
       <div class="body">
         <Problem text={problem} />
+        {overview.value !== undefined && !shown?.is_up && (
+          <Empty
+            title={shown ? `${shown.name || shownId} ${shown.problem}` : `No Keelson member has the ID ${shownId}`}
+          />
+        )}
         {isEmpty
           ? (
             <Empty title="No data yet">

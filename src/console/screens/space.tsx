@@ -1,11 +1,10 @@
-import { useMemo, useState } from "preact/hooks";
-import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
-import { Inspect, KV, Maintenance, type Quota, type SpaceResponse, type Use } from "../../client/messages/mod.ts";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { Inspect, KV, Maintenance, type SpaceResponse, type Use } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { overview } from "../cluster.ts";
 import { ask } from "../parts/ask.tsx";
 import { argument, base64, bytesLiteral, type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
-import { FindingCard } from "../parts/findings.tsx";
+import { FindingCard, isQuotaLow } from "../parts/findings.tsx";
 import { readThroughOutages } from "../parts/follow.ts";
 import { count, counted, percent, size, time } from "../parts/format.ts";
 import { Tag } from "../parts/icons.tsx";
@@ -23,28 +22,29 @@ const DEACTIVATE = 2;
 const NOSPACE = 1;
 
 const ROWS_MAX = 100n;
-/** A count is called out of date once the quota's usage has changed by this share. */
+/** A count is out of date once the quota's usage has changed by this share. */
 const OUTDATED_RATIO = 0.1;
 
 export function Space() {
   const prefix = route.value.getKey("prefix");
   const [counting, setCounting] = useState(0);
+  const recount = () => setCounting(counting + 1);
   const mayCompact = mayAdminister.value && overview.value !== undefined;
   return (
     <>
       <Head title="Space" commands={commandsOf(prefix)}>
-        <button type="button" onClick={() => setCounting(counting + 1)}>Refresh</button>
+        <button type="button" onClick={recount}>Refresh</button>
         {mayCompact && <button type="button" onClick={askToCompact}>Compact history</button>}
       </Head>
       <div class="body">
         <QuotaView />
-        <Largest key={`${prefix} ${counting} ${writeCount.value}`} prefix={prefix} />
+        <Largest key={`${prefix} ${counting} ${writeCount.value}`} prefix={prefix} recount={recount} />
       </div>
     </>
   );
 }
 
-/** Everything here is live. What uses the space is counted only on request, and so is shown apart, with its time. */
+/** Everything here is live. What uses the space is not counted continuously, and so is shown apart, with its time. */
 function QuotaView() {
   const { quota, findings = [] } = overview.value ?? {};
   if (quota === undefined) return null;
@@ -58,7 +58,7 @@ function QuotaView() {
       {limit > 0n && (
         <Meter
           label={`${percent(used, limit)} of the quota is used`}
-          parts={[[Number(used) / Number(limit), isNearlyFull(quota) ? "bad" : "all"]]}
+          parts={[[Number(used) / Number(limit), isQuotaLow() ? "bad" : "all"]]}
         />
       )}
       {leases > 0n && <p class="quiet small">Leases take {size(leases)} of that.</p>}
@@ -77,16 +77,12 @@ function QuotaView() {
   );
 }
 
-function isNearlyFull({ used, limit }: Quota): boolean {
-  return limit > 0n && Number(used) >= Number(limit) * QUOTA_WARNING_RATIO;
-}
-
 async function disarm(): Promise<Written> {
   const read = async () => (await writer.call(Maintenance.alarm, { alarm: NOSPACE })).alarms;
   for (const alarm of await read()) await writer.call(Maintenance.alarm, { ...alarm, action: DEACTIVATE });
   if ((await read()).length > 0) return { text: "The alarm was raised again at once." };
   const quota = overview.value!.quota!;
-  if (!isNearlyFull(quota)) return { text: "The alarm is disarmed." };
+  if (!isQuotaLow()) return { text: "The alarm is disarmed." };
   return {
     text: `The alarm is disarmed, but ${percent(quota.used, quota.limit)} of the quota is still used. ` +
       "It returns with the first write that does not fit.",
@@ -113,13 +109,16 @@ function askToCompact(): void {
   });
 }
 
-function Largest({ prefix }: { readonly prefix: string }) {
+function Largest({ prefix, recount }: { readonly prefix: string; readonly recount: () => void }) {
   const [response, setResponse] = useState<SpaceResponse>();
   const [problem, setProblem] = useState("");
   const [startMs, setStartMs] = useState(Date.now);
   const used = Number(overview.value?.quota?.used);
   const usedAtStart = useMemo(() => used, [startMs, Number.isNaN(used)]);
-  const isOutdated = Math.abs(used - usedAtStart) > OUTDATED_RATIO * usedAtStart;
+  const isOutdated = used > (1 + OUTDATED_RATIO) * usedAtStart;
+  // The usage falls a moment after a compaction, so it does not tell whether this count came before or after that.
+  const hasShrunk = used < (1 - OUTDATED_RATIO) * usedAtStart;
+  useEffect(() => void (hasShrunk && recount()), [hasShrunk]);
   useRunning((signal) =>
     readThroughOutages(signal, async () => {
       const ms = Date.now();

@@ -12,6 +12,7 @@
 
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { advice, deletedBackup, pausedLeader } from "./advice.ts";
 import { clients } from "./clients.ts";
 import { cluster } from "./cluster.ts";
 import { commands } from "./commands.ts";
@@ -80,6 +81,9 @@ try {
       slips,
       truth,
       tenants,
+      advice,
+      deletedBackup,
+      pausedLeader,
       controls,
     ]
   ) {

@@ -299,6 +299,7 @@ export const SCREENS: readonly ScreenCase[] = [
       const field = page.getByLabel("As it was at");
       await field.fill("2027-01-02T03:04:05");
       await sees(/--from .?file:\/\/\/\S+ --to-time 2027-01-0\dT\d\d:04:05Z --dry-run$/);
+      await button(page, "Latest").click();
     },
     async keys({ page, sees }) {
       await press(page, "g", "b");
