@@ -51,7 +51,7 @@ export async function generationFor(
   }
   const origin = replaced === 0 ? "" : ", as the one that it replaces";
   if (current instanceof EtcdError) {
-    if (isNext) throw failed(`--next-generation needs the cluster: ${unaskedText(settings, current)}`);
+    if (isNext) throw clusterNeeded(settings, current);
     console.error(
       `Warning: ${unaskedText(settings, current)}, so the certificate has generation ${replaced}${origin}.\n` +
         "If the user has a higher one, it will be refused: pass --endpoints, or --generation.\n",
@@ -80,9 +80,7 @@ async function generationAbove(
   { console }: Invocation,
 ): Promise<number> {
   const record = await askAny(settings, Inspect.secretUse, {}, PEERS_MS_MAX);
-  if (record instanceof EtcdError) {
-    throw failed(`--next-generation needs the cluster: ${unaskedText(settings, record)}`);
-  }
+  if (record instanceof EtcdError) throw clusterNeeded(settings, record);
   console.error(unseenText(record));
   const highest = seenCertificates(record, user).reduce((max, { generation = 0 }) => Math.max(max, generation), known);
   if (highest >= GENERATION_MAX) throw failed(`there is no generation above ${GENERATION_MAX}: revoke by --serial`);
@@ -92,10 +90,12 @@ async function generationAbove(
     { user, issued_generation: highest + 1 },
     0,
   );
-  if (recorded instanceof EtcdError) {
-    throw failed(`--next-generation needs the cluster: ${unaskedText(settings, recorded)}`);
-  }
+  if (recorded instanceof EtcdError) throw clusterNeeded(settings, recorded);
   return highest + 1;
+}
+
+function clusterNeeded(settings: ClientSettings, error: EtcdError): Error {
+  return failed(`--next-generation needs the cluster: ${unaskedText(settings, error)}`);
 }
 
 function unaskedText({ endpoints }: ClientSettings, error: EtcdError): string {
