@@ -110,7 +110,7 @@ function keyRows(tree: Map<Subject, Figures>, rowCount: number): Load[] {
 function explainingRows(tree: Map<Subject, Figures>, minimums: Figures): Load[] {
   const rows: Load[] = [];
   const explained = new Map<Subject, Figures>();
-  // A key precedes the prefix of the same name, which is its folder if it ends in a slash.
+  // A key precedes the prefix of the same name, which is its folder if it ends in a separator.
   for (const subject of [...tree.keys()].sort((a, b) => b.length - a.length || (a < b ? -1 : 1))) {
     const whole = tree.get(subject)!;
     const below = explained.get(subject) ?? noFigures();

@@ -34,7 +34,8 @@ const LARGE_REQUEST_SIZE = 16 * 1024;
 const KEYS_MAX = 8;
 const RANGE_PATH = pathOf(KV.method.range);
 const LOGIN_PATH = pathOf(Auth.method.authenticate);
-const TOP_PATH = pathOf(Inspect.method.top);
+/** `top` and an open console make these calls by themselves. */
+const VIEWER_PATHS = [Inspect.method.top, Inspect.method.overview, Inspect.method.whoAmI].map(pathOf);
 const RANGE_END_TAG = wireTag(RangeRequestSchema.field.rangeEnd.number, WIRE_BYTES);
 /** The streams that send the result of one request, whose bytes are counted. */
 const RESULT_STREAM_PATHS = [pathOf(KV.method.rangeStream), pathOf(Maintenance.method.snapshot)];
@@ -42,7 +43,7 @@ const RESULT_STREAM_PATHS = [pathOf(KV.method.rangeStream), pathOf(Maintenance.m
 export function withLoadCounting(methods: readonly ServiceMethod[], meter: LoadMeter): ServiceMethod[] {
   return methods.map((method): ServiceMethod => {
     // The viewers' own calls and health probes would appear as load on an idle member.
-    if (method.effect === "none" || method.path === TOP_PATH) return method;
+    if (method.effect === "none" || VIEWER_PATHS.includes(method.path)) return method;
     if (method.kind === "bidi_streaming" && method.effect === "renewal") {
       const handle = (call: EitherCall, request: Uint8Array, caller: Caller) =>
         method.handle(new CountedRenewals(call as StreamCall, meter, caller), request, caller);

@@ -20,6 +20,7 @@ export function loadName({ kind, name, address }: Load): string {
   const text = withVisibleBlanks(keyText(name));
   if (LOAD_KINDS[kind] === "otherClients") return "(other clients)";
   if (LOAD_KINDS[kind] === "user") return `user ${text}${address && ` at ${keyText(utf8(address))}`}`;
+  if (LOAD_KINDS[kind] === "address") return `clients without a login at ${text}`;
   if (LOAD_KINDS[kind] !== "prefix") return text.replace(/\*$/, "\\x2a");
   return text === "" ? "(other keys)" : `${text}*`;
 }

@@ -18,6 +18,11 @@ export const ALL_KEYS: Subject = SubjectKind.PREFIX;
 const NAME_SIZE_MAX = 256;
 /** Folders below this depth are not counted by themselves. */
 const DEPTH_MAX = 8;
+/** Each of these ends a folder. */
+const SEPARATORS = "/:|";
+/** These also join the words of a name, so they end a folder only before the first separator, and only this often. */
+const WORD_SEPARATORS = "._-";
+const WORD_COUNT_MAX = 3;
 
 export function noFigures(): Figures {
   return { reads: 0, writes: 0, bytes: 0, watchers: 0, events: 0, refusals: 0 };
@@ -78,10 +83,18 @@ export function folderOf(subject: Subject): Subject | undefined {
   if (subject === ALL_KEYS) return undefined;
   const limit = subject[0] === SubjectKind.KEY ? subject.length : subject.length - 1;
   let end = 1;
-  for (let depth = 0; depth < DEPTH_MAX; depth++) {
-    const next = subject.indexOf("/", end) + 1;
-    if (next === 0 || next > limit) break;
-    end = next;
+  let depth = 0;
+  let wordCount = 0;
+  for (let at = 1; at < limit && depth < DEPTH_MAX; at++) {
+    if (SEPARATORS.includes(subject[at])) {
+      end = at + 1;
+      depth++;
+      // A leading separator leaves the first name still to come, as in "/session_17".
+      if (at > 1) wordCount = WORD_COUNT_MAX;
+    } else if (wordCount < WORD_COUNT_MAX && WORD_SEPARATORS.includes(subject[at])) {
+      end = at + 1;
+      wordCount++;
+    }
   }
   return `${SubjectKind.PREFIX}${subject.slice(1, end)}`;
 }

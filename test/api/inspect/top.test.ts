@@ -49,6 +49,28 @@ test("a hot key gets a row, and other load gets the prefix in which it is concen
   expect(isEstimate).toBe(true);
 });
 
+test.each([
+  ["session:", "session:*"],
+  ["session_", "session_*"],
+  ["/session-", "/session-*"],
+  ["com.example.user.", "com.example.user.*"],
+  ["tenant|cart|", "tenant|cart|*"],
+  ["my-app/cache:user:", "my-app/cache:user:*"],
+  ["my-app/pods/web-", "my-app/pods/*"],
+])("many keys that begin with %j get the row %j", (start, name) => {
+  const { keys } = rowsOf(900, (i) => ["api", i % 9 === 0 ? "hot" : `${start}${i}`]);
+  expect(keys.map((row) => [nameOf(row), row.writes])).toEqual([[name, 800], ["hot", 100]]);
+});
+
+test("the calls with which an open console refreshes itself are no load", async () => {
+  const member = await TestMember.start();
+  const measured = member.stream(top, {});
+  await member.clock.advance(100);
+  await member.call(Inspect.method.whoAmI, {});
+  await member.clock.advance(1900);
+  expect((await measured.next())!.clients).toEqual([]);
+});
+
 test("of a million clients and keys a few thousand are kept, and the busy ones are estimated within a fifth", () => {
   const { clients, keys, total, isEstimate, sampledCount } = rowsOf(
     1e6,
