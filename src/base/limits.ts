@@ -25,6 +25,8 @@ export const FILE_READ_SIZE = 1024 * 1024;
 export const BOLT_KEY_SIZE_MAX = 32768;
 /** Maximum size of the user name in a console login; the server log truncates longer names of other logins. */
 export const LOGIN_NAME_SIZE_MAX = 1024;
+/** bcrypt ignores a password's bytes beyond this size. The limit is frozen, because etcd refuses longer ones. */
+export const PASSWORD_SIZE_MAX = 72;
 /** The most attempts of a call that is safe to retry (etcd's value). */
 export const CLIENT_ATTEMPTS_MAX = 100;
 /** The pause after a quorum of endpoints has been tried, in milliseconds (etcd's value). It gets 10% jitter. */

@@ -58,7 +58,10 @@ export async function refreshWho(): Promise<void> {
 }
 
 export async function learnWho(): Promise<void> {
-  who.value = await etcd.call(Inspect.whoAmI, {});
+  const fresh = await etcd.call(Inspect.whoAmI, {});
+  // `logOut` clears the user first, so only the cluster can have ended this session.
+  if (who.value?.user && fresh.user === "" && fresh.is_access_control_enabled) sessionProblem.value = SESSION_ENDED;
+  who.value = fresh;
 }
 
 /**
@@ -83,7 +86,7 @@ export async function logIn(name: string, password: string): Promise<void> {
     signal: within(transferDeadlineMs(0)),
   });
   if (!response.ok) throw new EtcdError("UNAUTHENTICATED", await messageOf(response));
-  logoutProblem.value = "";
+  sessionProblem.value = "";
   await learnWho();
 }
 
@@ -92,8 +95,10 @@ async function messageOf(response: Response): Promise<string> {
   return message ?? `HTTP status ${response.status}`;
 }
 
-/** The reason why the last logout may not have revoked its token. Empty if the logout succeeded. */
-export const logoutProblem = signal("");
+const SESSION_ENDED = "Your session has expired, or was revoked.";
+
+/** Says why the last session has ended, or why its logout may not have revoked its token. Empty after a logout. */
+export const sessionProblem = signal("");
 
 /** The logout request in flight. Its response removes the cookie, so a new login must wait for it. */
 let leaving: Promise<unknown> = Promise.resolve();
@@ -107,7 +112,7 @@ export async function logOut(): Promise<void> {
     keepalive: true,
   });
   leaving = sent.catch(() => {});
-  logoutProblem.value = await sent.then(logoutProblemOf, (error) => `Signing out failed (${error}).`);
+  sessionProblem.value = await sent.then(logoutProblemOf, (error) => `Signing out failed (${error}).`);
   // Under `keelson console`, even WhoAmI fails without a session.
   await learnWho().catch(() => location.reload());
 }

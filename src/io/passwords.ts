@@ -12,6 +12,3 @@ export interface PasswordHasher {
   /** Returns whether the first PASSWORD_SIZE_MAX bytes of the password match `hash`. An invalid hash never matches. */
   verify(password: Uint8Array, hash: string): Promise<boolean>;
 }
-
-/** bcrypt ignores bytes beyond this size. The limit is frozen, because etcd refuses longer passwords. */
-export const PASSWORD_SIZE_MAX = 72;

@@ -14,7 +14,7 @@ import { idText } from "../../cluster/membership/mod.ts";
 import { Permission_Type } from "../../gen/authpb/auth_pb.ts";
 import { Auth, AuthenticateResponseSchema, type AuthStatusResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { Auth as KeelsonAuth, type Revocation } from "../../gen/keelson/v1/auth_pb.ts";
-import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
+import { PASSWORD_SIZE_MAX } from "../../base/limits.ts";
 import { isNameless, type LoginError, NAME_SIZE_MAX } from "../../member/mod.ts";
 import { Code, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";

@@ -3,7 +3,7 @@ import { takeFocus } from "../parts/focus.ts";
 import { Mark } from "../parts/icons.tsx";
 import { notices } from "../parts/notice.tsx";
 import { Field, Problem } from "../parts/screen.tsx";
-import { explain, logIn, logoutProblem, who } from "../session.ts";
+import { explain, logIn, sessionProblem, who } from "../session.ts";
 
 export function SignIn() {
   const [problem, setProblem] = useState("");
@@ -28,7 +28,7 @@ export function SignIn() {
       <form class="stack" onSubmit={submit}>
         <Field label="User" name="name" autocomplete="username" required ref={takeFocus} />
         <Field label="Password" name="password" type="password" autocomplete="current-password" required />
-        <Problem text={problem || logoutProblem.value} />
+        <Problem text={problem || sessionProblem.value} />
         <button type="submit" class="primary" disabled={isRunning}>Sign in</button>
       </form>
     </main>

@@ -3,7 +3,8 @@
  * a password. The threads have normal priority: at a lower one, other programs on the host would starve logins.
  */
 import { Worker } from "node:worker_threads";
-import { PASSWORD_SIZE_MAX, type PasswordHasher } from "../passwords.ts";
+import { PASSWORD_SIZE_MAX } from "../../base/limits.ts";
+import type { PasswordHasher } from "../passwords.ts";
 import { threadUrl } from "./threads.ts";
 
 /** One thread is allowed per this many bytes of the process's memory limit. A thread uses about a tenth as much. */

@@ -2,13 +2,12 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { failed, type Outcome, succeeded, withLoginFields } from "../../state/apply/mod.ts";
 import { type AuthError, ROOT, type User } from "../../state/auth/mod.ts";
 import { concatBytes, EMPTY_BYTES, equalBytes, latin1, utf8 } from "../../base/bytes.ts";
-import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
+import { LOGIN_NAME_SIZE_MAX, PASSWORD_SIZE_MAX } from "../../base/limits.ts";
 import { AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
 import type { Incarnation } from "../../cluster/membership/mod.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import type { Entropy } from "../../io/entropy.ts";
-import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 import { VerifyOnlyError } from "../../io/tokens.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import {

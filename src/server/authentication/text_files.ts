@@ -1,6 +1,6 @@
 import { utf8 } from "../../base/bytes.ts";
 import { strictFileText } from "../../base/text/file_text.ts";
-import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
+import { PASSWORD_SIZE_MAX } from "../../base/limits.ts";
 
 /** Decodes a users file or a password file. Throws if it is not text. */
 export function decodeText(bytes: Uint8Array): string {

@@ -87,7 +87,7 @@ export async function editing(trial: Trial): Promise<void> {
     await typeInto(page.getByLabel("Name"), "long");
     await typeInto(page.getByLabel("Password"), "p".repeat(73));
     await page.keyboard.press("Enter");
-    await sees(page, /password length exceeds 72 bytes$/);
+    await sees(page, /^A password may have at most 72 bytes\.$/);
   });
 
   await trial.run("a user's name with a stray space needs a confirmation, and shows it", async () => {

@@ -7,6 +7,7 @@ import type { Written } from "../../parts/write.tsx";
 import { readSignal, relearnWho, writer } from "../../parts/writer.ts";
 import { explain, logIn } from "../../session.ts";
 import { type Names, ROOT } from "./permissions.ts";
+import { newPassword } from "./new_password.ts";
 import { listUsers } from "./read.ts";
 
 export function askToEnable({ users }: Names): void {
@@ -30,7 +31,7 @@ export function askToEnable({ users }: Names): void {
         <PasswordOwner name={ROOT} />
       </>
     ),
-    run: (field) => enable(field("password")),
+    run: (field) => enable(newPassword(field)),
   });
 }
 

@@ -10,6 +10,7 @@ import { readSignal, writer } from "../../parts/writer.ts";
 import { go, href } from "../../route.ts";
 import { refreshWho, who } from "../../session.ts";
 import { changeRole } from "./grants.ts";
+import { newPassword } from "./new_password.ts";
 import { createNamed } from "./new_name.ts";
 import { KINDS, rangeText, rolesThatAllow, ROOT, type User } from "./permissions.ts";
 import { listUsers, readUser } from "./read.ts";
@@ -169,7 +170,7 @@ function PasswordForm({ name }: { readonly name: string }) {
     if ((await listUsers({ name }, readSignal()))[0]?.no_password) {
       throw new Error(`${name} was added with --no-password. To give it a password, delete it and create it again.`);
     }
-    await writer.call(Auth.userChangePassword, { name, password: field("password") });
+    await writer.call(Auth.userChangePassword, { name, password: newPassword(field) });
     form.reset();
     return { text: `${name} has a new password.` };
   };
@@ -186,7 +187,7 @@ export function NewUser() {
   const create = async (field: (name: string) => string) => {
     const name = field("name");
     const of = `the user ${withVisibleBlanks(name)}`;
-    await writer.call(Auth.userAdd, { name, password: field("password"), options: { no_password: false } });
+    await writer.call(Auth.userAdd, { name, password: newPassword(field), options: { no_password: false } });
     go("access", { user: name });
     const run = () => writer.call(Auth.userDelete, { name }).then(() => go("access"));
     return { text: `Created ${of}.`, undo: { of, run } };
