@@ -11,12 +11,12 @@ import { freePorts } from "../harness/free_ports.ts";
 import { until, within } from "../harness/until.ts";
 import { Process } from "../processes/process.ts";
 import { librariesFromNpm, PROJECT_DIRECTORY } from "../runner/mod.ts";
-import { check, sees, Trial } from "./console/trial.ts";
+import { check, launchChromium, sees, Trial } from "./console/trial.ts";
 
 const CHECKS_MS_MAX = 300_000;
 
 const react = librariesFromNpm("react-dom@19.3.1");
-const trial = await Trial.start("MAP nowhere.test 127.0.0.1");
+const trial = await Trial.start(await launchChromium("MAP nowhere.test 127.0.0.1"));
 const directory = trial.newDirectory();
 const identity = await (await Authority.create("authority")).issue("server", { names: ["127.0.0.1"] });
 const [certificate, key] = [join(directory, "server.crt"), join(directory, "server.key")];

@@ -28,7 +28,7 @@ export const CHROMIUM: Browser = {
 };
 
 /** Firefox has no single switch for its background requests. With the last two settings it resolves no name but localhost. */
-const FIREFOX_SETTINGS = {
+export const FIREFOX_SETTINGS = {
   "app.normandy.enabled": false,
   "app.update.enabled": false,
   "browser.newtabpage.enabled": false,

@@ -17,7 +17,7 @@ import { connect } from "../../../src/client/grpc/mod.ts";
 import { addUsers, reset } from "./controls_store.ts";
 import { signIn } from "./hostile.ts";
 import { putMany } from "./much.ts";
-import { check, Trial } from "./trial.ts";
+import { check, launchChromium, Trial } from "./trial.ts";
 
 const ROUND_TRIP_MS = 100;
 const LIMIT_MS = 2000;
@@ -53,7 +53,7 @@ const screens = ["root", "tenant"]
   .filter(({ user, place }) => wanted.test(`${place} as ${user}`));
 check(screens.length > 0, "no screen matches --only");
 
-const trial = await Trial.start("");
+const trial = await Trial.start(await launchChromium(""));
 let slowest = { name: "", ms: 0 };
 try {
   const [{ url }] = await trial.startMembers([{

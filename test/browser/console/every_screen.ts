@@ -21,7 +21,10 @@ export async function useEveryScreen(trial: Trial, isWanted: (name: string) => b
   await using traffic = new Traffic(etcd, (count) => `busy/${count % 20}`);
   const page = await trial.newPage();
   const home = `${url}/console/`;
-  await trial.run("the first screen", () => firstScreen(page, home));
+  // The measurement needs Chromium's debugger.
+  if (trial.browser.browserType().name() === "chromium") {
+    await trial.run("the first screen", () => firstScreen(page, home));
+  }
   const visit = { ...visitOf(page, etcd), look: (name: string) => trial.look(page, name) };
   for (const { name, hash, mouse, keys } of screens) {
     await trial.run(`${name} by mouse`, async () => {

@@ -5,6 +5,7 @@
  *
  *     --only keys,cluster   only these screens and stories
  *     --checks REGEXP       only checks with such a name; those of `controls` do not depend on each other
+ *     --firefox             use Firefox, for the screens and the stories that `npm run test:browser` names
  *     --executable PATH     test this executable, such as an earlier release, instead of building one
  *
  * KEELSON_PICTURES names a folder, in which pictures of all screens are then saved.
@@ -13,6 +14,7 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { advice, deletedBackup, pausedLeader } from "./advice.ts";
+import { busiest } from "./busiest.ts";
 import { clients } from "./clients.ts";
 import { cluster } from "./cluster.ts";
 import { commands } from "./commands.ts";
@@ -27,14 +29,15 @@ import { interruptions } from "./interruptions.ts";
 import { failover, gaps, live } from "./live.ts";
 import { longRollback } from "./long_rollback.ts";
 import { much } from "./much.ts";
-import { backupToS3, demo, operating } from "./operating.ts";
+import { backupToAzure, backupToS3, demo, operating } from "./operating.ts";
 import { outcomes } from "./outcomes.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
 import { secret } from "./secret.ts";
+import { signingIn } from "./signing_in.ts";
 import { slips } from "./slips.ts";
 import { tenants } from "./tenants.ts";
-import { Trial } from "./trial.ts";
+import { launchChromium, launchFirefox, Trial } from "./trial.ts";
 import { truth } from "./truth.ts";
 import { writes } from "./writes.ts";
 
@@ -42,10 +45,11 @@ import { writes } from "./writes.ts";
 const TIMEOUT_MS = 2_700_000;
 
 const TEXT = { type: "string" } as const;
-const { only, checks, executable } = parseArgs({ options: { only: TEXT, checks: TEXT, executable: TEXT } }).values;
+const OPTIONS = { only: TEXT, checks: TEXT, executable: TEXT, firefox: { type: "boolean" } } as const;
+const { only, checks, executable, firefox } = parseArgs({ options: OPTIONS }).values;
 const isWanted = (name: string) => only === undefined || only.split(",").includes(name);
 
-const trial = await Trial.start(NAMES, executable);
+const trial = await Trial.start(await (firefox ? launchFirefox() : launchChromium(NAMES)), executable);
 trial.wanted = new RegExp(checks ?? "");
 setTimeout(() => {
   console.error(`the console's checks take longer than ${TIMEOUT_MS / 1000} s`);
@@ -60,6 +64,8 @@ try {
       drafts,
       restart,
       secret,
+      signingIn,
+      busiest,
       clients,
       rollback,
       longRollback,
@@ -71,6 +77,7 @@ try {
       finding,
       operating,
       backupToS3,
+      backupToAzure,
       demo,
       commands,
       cluster,

@@ -4,6 +4,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { KV, Namespaces } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { freePorts } from "../../harness/free_ports.ts";
+import { AzureServer, SAS_TOKEN } from "../../io/stores/azure_server.ts";
 import { CREDENTIALS, S3Server } from "../../io/stores/s3_server.ts";
 import { Process } from "../../processes/process.ts";
 import { builtExecutable } from "../../runner/mod.ts";
@@ -91,31 +92,40 @@ export async function operating(trial: Trial): Promise<void> {
   });
 }
 
-/** The Backups screen of a member that has just begun an encrypted backup to S3. */
 export async function backupToS3(trial: Trial): Promise<void> {
   using s3 = await S3Server.start();
-  const environment = { ...CREDENTIALS, AWS_ENDPOINT_URL: s3.url };
+  await backupTo(trial, "s3", "s3://bucket/prod", { ...CREDENTIALS, AWS_ENDPOINT_URL: s3.url });
+}
+
+export async function backupToAzure(trial: Trial): Promise<void> {
+  using azure = new AzureServer();
+  const environment = { AZURE_STORAGE_SERVICE_ENDPOINT: azure.url, AZURE_STORAGE_SAS_TOKEN: SAS_TOKEN };
+  await backupTo(trial, "azure", "azblob://container/prod", environment);
+}
+
+/** The Backups screen of a member that has just begun an encrypted backup to an object store. */
+async function backupTo(trial: Trial, name: string, location: string, environment: Record<string, string>) {
   const directory = trial.newDirectory();
   writeFileSync(join(directory, "backup.key"), "ab".repeat(32));
   const [{ url }] = await trial.startMembers([{
-    name: "s3",
+    name,
     wrapper: ["env", "-C", directory, ...Object.entries(environment).map((pair) => pair.join("="))],
-    flags: ["--backup-to", "s3://bucket/prod", "--backup-key-file", "backup.key"],
+    flags: ["--backup-to", location, "--backup-key-file", "backup.key"],
   }]);
   using etcd = connect(url);
   await using _traffic = new Traffic(etcd, () => "busy");
   const page = await trial.newPage();
 
-  await trial.run("the commands of Backups work in a backup's first seconds, from any directory", async () => {
+  await trial.run(`the commands of Backups work in a backup's first seconds, from any directory: ${name}`, async () => {
     await page.goto(`${url}/console/#/backups`);
     await runInShell(await page.getByText("keelson backup restore").innerText(), environment);
-    await trial.look(page, "backups-s3");
+    await trial.look(page, `backups-${name}`);
     await page.getByRole("button", { name: "As command" }).click();
     await runInShell(await page.locator("dialog pre").first().innerText(), environment);
     await page.keyboard.press("Escape");
   });
 
-  await trial.run("Backups warns of a time that is not restorable yet", async () => {
+  await trial.run(`Backups warns of a time that is not restorable yet: ${name}`, async () => {
     await page.getByLabel("As it was at").fill("2999-01-02T03:04:05");
     await sees(page, "The backup is restorable only up to");
   });

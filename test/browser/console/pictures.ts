@@ -13,7 +13,7 @@ import { connect } from "../../../src/client/grpc/mod.ts";
 import type { Cluster } from "../../interop/cluster/cluster.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import { withConsole } from "./served.ts";
-import { check, sees, Trial } from "./trial.ts";
+import { check, launchChromium, sees, Trial } from "./trial.ts";
 
 const KEY = "app/settings.json";
 const WIDTH = 1200;
@@ -24,7 +24,7 @@ const PICTURES = [
   { name: "overview", query: "", text: /^Healthy: 3 of 3/, height: 760 },
 ];
 
-const trial = await Trial.start("");
+const trial = await Trial.start(await launchChromium(""));
 try {
   const cluster = await startCluster();
   await fill(cluster);

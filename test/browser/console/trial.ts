@@ -4,11 +4,19 @@ import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import type { AxeResults, RunOptions } from "axe-core";
-import { type Browser, type BrowserContext, chromium, type Page } from "playwright-core";
+import {
+  type Browser,
+  type BrowserContext,
+  type BrowserContextOptions,
+  chromium,
+  firefox,
+  type Page,
+} from "playwright-core";
 import { Cluster, type ClusterOptions } from "../../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../../interop/cluster/host.ts";
 import type { Member, MemberPlan } from "../../interop/cluster/member.ts";
 import { builtExecutable } from "../../runner/mod.ts";
+import { FIREFOX_SETTINGS } from "../browsers.ts";
 import { findBrowser } from "../find_browser.ts";
 
 const WAIT_MS = 30_000;
@@ -17,6 +25,20 @@ const WIDE = { width: 1280, height: 800 };
 const NARROW = { width: 390, height: 780 };
 const THEMES = ["light", "dark"] as const;
 const PICTURES = process.env["KEELSON_PICTURES"];
+
+/** `names` maps host names for the browser, in the syntax of `--host-resolver-rules`. */
+export function launchChromium(names: string): Promise<Browser> {
+  return chromium.launch({ executablePath: findBrowser(), args: ["--no-sandbox", `--host-resolver-rules=${names}`] });
+}
+
+/**
+ * The channel selects WebDriver BiDi, because Playwright's own protocol needs a patched Firefox. From 1.65 on, Playwright
+ * sends a command that Firefox ESR 153 lacks.
+ */
+export function launchFirefox(): Promise<Browser> {
+  const executablePath = findBrowser("FIREFOX");
+  return firefox.launch({ channel: "moz-firefox", executablePath, firefoxUserPrefs: FIREFOX_SETTINGS });
+}
 
 export class Trial {
   readonly browser: Browser;
@@ -33,11 +55,8 @@ export class Trial {
     this.browser = browser;
   }
 
-  /** `names` maps host names for the browser, in the syntax of `--host-resolver-rules`. */
-  static async start(names: string, executable = builtExecutable()): Promise<Trial> {
-    const host = await TemporaryHost.create([executable]);
-    const args = ["--no-sandbox", `--host-resolver-rules=${names}`];
-    return new Trial(await chromium.launch({ executablePath: findBrowser(), args }), host);
+  static async start(browser: Browser, executable = builtExecutable()): Promise<Trial> {
+    return new Trial(browser, await TemporaryHost.create([executable]));
   }
 
   /** Creates a directory that is removed at the end of the story. */
@@ -55,8 +74,8 @@ export class Trial {
   }
 
   /** Each has cookies and a theme of its own. */
-  newContext(): Promise<BrowserContext> {
-    return this.browser.newContext({ viewport: WIDE });
+  newContext(options: BrowserContextOptions = {}): Promise<BrowserContext> {
+    return this.browser.newContext({ viewport: WIDE, ...options });
   }
 
   async newPage(context?: BrowserContext): Promise<Page> {
