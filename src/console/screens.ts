@@ -9,8 +9,8 @@ import { Keys } from "./screens/keys/mod.tsx";
 import { Overview } from "./screens/overview.tsx";
 import { Watch } from "./screens/watch.tsx";
 
-const Access = lazy(async () => (await import("./screens/access/mod.tsx")).Access);
-const Namespaces = lazy(async () => (await import("./screens/namespaces/mod.tsx")).Namespaces);
+const Access = lazy(async () => (await import("./screens/operating.ts")).Access);
+const Namespaces = lazy(async () => (await import("./screens/operating.ts")).Namespaces);
 const Leases = lazy(async () => (await import("./screens/operating.ts")).Leases);
 const Metrics = lazy(async () => (await import("./screens/operating.ts")).Metrics);
 const Requests = lazy(async () => (await import("./screens/operating.ts")).Requests);
