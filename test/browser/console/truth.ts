@@ -68,7 +68,7 @@ export async function truth(trial: Trial): Promise<void> {
   await trial.run("a member that lacks the list of leases is named as the cause", async () => {
     await page.route(/ListLeases$/, (route) => route.continue({ url: `${route.request().url()}OfALaterRelease` }));
     await open("leases?lease=44c");
-    await sees(page, "or is not Keelson");
+    await sees(page, "the endpoint is not Keelson");
     await sees(page, "left of 1 hour");
     check(await page.getByText("There are no leases").count() === 0, "it claims that there are none");
   });
