@@ -59,11 +59,13 @@
  */
 
 import { endpointList } from "./arguments.ts";
-import type { ClientOptions } from "./caller.ts";
+import { Caller, type ClientOptions } from "./caller.ts";
 import { Client } from "./client.ts";
 import { CONNECT, separateLogin } from "./connect_options.ts";
 import { ConnectTransport, type Fetch } from "./connect_transport.ts";
 import { FUNCTION } from "./options.ts";
+import { rangeOf } from "./range.ts";
+import { Watch } from "./watch.ts";
 
 const WITH_FETCH = CONNECT.with({ fetch: FUNCTION });
 const WITHOUT_FETCH = WITH_FETCH.with({}, {
@@ -82,6 +84,16 @@ export function connect(
   (options?.fetch === undefined ? WITHOUT_FETCH : WITH_FETCH).check(options);
   const [list, settings] = separateLogin(endpoints, options);
   return new Client(list.map((endpoint) => new ConnectTransport(endpoint, options.fetch)), settings);
+}
+
+/** @internal For the console, whose bundle would otherwise hold all of `Client`. It checks no arguments. */
+export function connectBare(url: string): Pick<Client, "call" | "stream" | "watch"> {
+  const caller = new Caller([new ConnectTransport(url)], {});
+  return {
+    call: caller.call.bind(caller),
+    stream: caller.stream.bind(caller),
+    watch: (keys, options = {}) => new Watch(caller, rangeOf(keys), options),
+  };
 }
 
 export { CONNECT as CONNECT_OPTIONS, endpointList, separateLogin };

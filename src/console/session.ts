@@ -4,19 +4,18 @@ import { computed, signal } from "@preact/signals";
 import { contains, type KeySpan } from "../base/key_spans.ts";
 import { isMonitor } from "../base/privileges.ts";
 import { Inspect, type WhoAmIResponse } from "../client/messages/mod.ts";
-import { type Client, connect, EtcdError, isTokenError } from "../client/mod.ts";
+import { type Client, connectBare, EtcdError, isTokenError } from "../client/mod.ts";
 import { deadlineMs, transferDeadlineMs, within } from "./deadline.ts";
 
 const API = new URL("api", location.href).href;
 
-const client = connect(API);
+const client = connectBare(API);
 
 /** Each unary call gets a deadline. Streams get none, because a search or a watch may take any time. */
 export const etcd: Pick<Client, "call" | "stream" | "watch"> = {
+  ...client,
   call: (method, request, options) =>
     client.call(method, request, { ...options, signal: within(deadlineMs(method, request), options?.signal) }),
-  stream: client.stream.bind(client),
-  watch: client.watch.bind(client),
 };
 
 export const who = signal<WhoAmIResponse | undefined>(undefined);
