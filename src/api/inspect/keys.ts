@@ -97,10 +97,11 @@ export async function history(
   const query = { key, beforeRevision: clampInt64(beforeRevision), limit: limitOf(limit, 20) };
   const found = await member.facade.inspection.changes(caller, call, query);
   if (typeof found === "string") throw fromApply(found);
-  const changes = found.changes.map(({ head, value, isDelete }) => ({
+  const times = await member.timesOf(found.changes.map(({ head }) => head.modRevision));
+  const changes = found.changes.map(({ head, value, isDelete }, index) => ({
     kv: { ...keyValueOf(head), value },
     isDelete,
-    timeMs: BigInt(member.timeOf(head.modRevision)),
+    timeMs: BigInt(times[index]),
   }));
   return { changes, compactRevision: BigInt(found.compactRevision), more: found.more };
 }

@@ -29,6 +29,7 @@ export interface ClusterLinks
       | "lastRenewals"
       | "secretUse"
       | "revisionAt"
+      | "notedTimes"
       | "capacity"
       | "tokens"
     >,

@@ -13,6 +13,8 @@ const REVISION_TIMES_NOTE_MS = 1000;
 const REVISION_TIMES_SAVE_MS = 10_000;
 /** The maximum number of notes. */
 const REVISION_TIMES_MAX = 65_536;
+/** A member that has started is taken to catch up within this time of its first note. */
+const CATCH_UP_MS_MAX = 60_000;
 
 export interface RevisionTimesParts {
   readonly clock: Clock;
@@ -100,6 +102,16 @@ export class RevisionTimes {
     // A revision of the last second has no note yet, so the current time stands for it.
     if (revision > (this.#notes.at(-1)?.revision ?? Infinity)) return Math.round(this.#parts.clock.wallMs());
     return this.#notes[partitionPoint(this.#notes, (note) => note.revision < revision)]?.ms ?? UNKNOWN;
+  }
+
+  /** Whether a peer may know a revision's time better: this member has none, or may have noted it while catching up. */
+  isDoubtful(revision: number): boolean {
+    const ms = this.timeOf(revision);
+    const start = this.#stretches?.all.findLast(({ afterRevision, jumpMs }) =>
+      jumpMs === 0 && afterRevision < revision
+    );
+    if (ms === UNKNOWN || start === undefined) return ms === UNKNOWN;
+    return ms - Math.max(start.startMs, this.timeOf(start.afterRevision + 1)) < CATCH_UP_MS_MAX;
   }
 
   /** Returns the newest revision since which the member has run for at least `ageMs`, over all its starts; or 0. */
