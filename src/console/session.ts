@@ -137,6 +137,7 @@ const EXPLAINED: Readonly<Record<string, string>> = {
   "REQUEST_TIMED_OUT": TOO_LATE,
   DEADLINE_EXCEEDED: TOO_LATE,
   "REQUIRED_REVISION_HAS_BEEN_COMPACTED": "This revision has been compacted.",
+  "REQUIRED_REVISION_IS_A_FUTURE_REVISION": "This revision does not exist yet.",
   "DATABASE_SPACE_EXCEEDED": "The quota is exceeded, so writes are rejected. See Space.",
   "MESSAGE_TOO_LARGE": TOO_LARGE,
   "REQUEST_IS_TOO_LARGE": TOO_LARGE,

@@ -23,4 +23,4 @@ export {
 export { keysText, type Reader, readLease } from "./leases.ts";
 export { LOAD_KINDS, LOAD_TITLES, loadCells, loadName, loadScope } from "./load_text.ts";
 export { lockNamesOf, type QueueEntry, readLock, readQueue, searchedText, unlessDenied } from "./lock_queue.ts";
-export { differenceOf, type Line, withContext } from "./value_difference.ts";
+export { differenceOf, type Line, withChangedParts, withContext } from "./value_difference.ts";

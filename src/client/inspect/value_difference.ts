@@ -1,4 +1,4 @@
-import { diffLines } from "diff";
+import { diffArrays, diffLines } from "diff";
 import { equalBytes } from "../../base/bytes.ts";
 import { hexRows } from "../../base/text/hex_dump.ts";
 import { type Format, formatsOf, shownAs } from "./decode_value.ts";
@@ -8,10 +8,19 @@ import { withoutManagedFields } from "./managed_fields.ts";
 const CONTEXT = 3;
 /** Milliseconds that may be spent on looking for the shortest difference. */
 const TIMEOUT_MS = 300;
+/** Two lines that differ in more words than this count as unrelated. */
+const CHANGED_WORDS_MAX = 100;
 
 export interface Line {
   readonly sign: " " | "+" | "-";
   readonly text: string;
+  /** The text in pieces, if the line replaces a similar one or is replaced by it. See `withChangedParts`. */
+  readonly parts?: readonly LinePart[];
+}
+
+export interface LinePart {
+  readonly text: string;
+  readonly isChanged: boolean;
 }
 
 /**
@@ -47,6 +56,28 @@ export function withContext(lines: readonly Line[]): (Line | number)[] {
     else shown.push(1);
   }
   return shown;
+}
+
+/** Pairs the lines of each removed block with those of the added block after it, and finds the words that differ. */
+export function withChangedParts(lines: readonly Line[]): Line[] {
+  const result = [...lines];
+  let removed: number[] = [];
+  for (const [index, line] of lines.entries()) {
+    if (line.sign !== "+" && lines[index - 1]?.sign !== "-") removed = [];
+    if (line.sign === "-") removed.push(index);
+    const old = line.sign === "+" ? removed.shift() : undefined;
+    if (old !== undefined) [result[old], result[index]] = comparedByWords(lines[old], line);
+  }
+  return result;
+}
+
+function comparedByWords(before: Line, after: Line): [Line, Line] {
+  const wordsOf = ({ text }: Line): string[] => text.match(/[\p{L}\p{N}]+|./gsu) ?? [];
+  const runs = diffArrays(wordsOf(before), wordsOf(after), { maxEditLength: CHANGED_WORDS_MAX });
+  if (!runs?.some(({ added, removed }) => !added && !removed)) return [before, after];
+  const partsWithout = (other: "added" | "removed"): LinePart[] =>
+    runs.filter((run) => !run[other]).map((run) => ({ text: run.value.join(""), isChanged: run.added || run.removed }));
+  return [{ ...before, parts: partsWithout("added") }, { ...after, parts: partsWithout("removed") }];
 }
 
 function textOf(value: Uint8Array, format: Format): string {

@@ -23,7 +23,6 @@ import { commandsOf } from "./history_commands.ts";
 const PAGE_LENGTH = 100n;
 /** Older pages are loaded to find the selected revision, until the list has this many changes. */
 const SOUGHT_CHANGES_MAX = 10_000;
-const NOTHING = new Uint8Array(0);
 
 export function History() {
   const key = route.value.getKey("key");
@@ -183,7 +182,7 @@ function Changes({ name }: { readonly name: string }) {
         )}
         {chosen < 0
           ? <p class="quiet">Loading</p>
-          : <ChangeView key={wanted} name={name} changes={changes} chosen={chosen} other={other} />}
+          : <ChangeView key={wanted} name={name} known={known} chosen={chosen} other={other} />}
       </section>
     </div>
   );
@@ -196,13 +195,13 @@ function KindOf({ change }: { readonly change: Change }) {
 
 interface ChangeViewProps {
   readonly name: string;
-  readonly changes: readonly Change[];
+  readonly known: Known;
   readonly chosen: number;
   /** The revision to compare with, or "" for the previous change. */
   readonly other: string;
 }
 
-function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
+function ChangeView({ name, known: { changes, compactRevision }, chosen, other }: ChangeViewProps) {
   const change = changes[chosen];
   const { kv, is_delete: isDelete, time_ms: timeMs } = change;
   const revision = String(kv!.mod_revision);
@@ -237,7 +236,9 @@ function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
             Restore this value
           </button>
         )}
-        <a class="button" href={href("keys", { key: name, revision })}>All keys at this revision</a>
+        {kv!.mod_revision >= compactRevision && (
+          <a class="button" href={href("keys", { key: name, revision })}>All keys at this revision</a>
+        )}
       </div>
       {changes.length > 1 && (
         <label class="check">
@@ -261,8 +262,8 @@ function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
       {before === undefined ? isDelete ? null : <Value keyName={name} value={kv!.value} /> : (
         <Diff
           keyName={name}
-          before={before.is_delete ? NOTHING : before.kv!.value}
-          after={isDelete ? NOTHING : kv!.value}
+          before={before.is_delete ? undefined : before.kv!.value}
+          after={isDelete ? undefined : kv!.value}
         />
       )}
     </>

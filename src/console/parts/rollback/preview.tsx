@@ -15,7 +15,6 @@ const LEASE_ADVICE = {
   live: "The option above returns such keys to their lease.",
 };
 
-const NOTHING = new Uint8Array(0);
 const TAGS = { create: ["good", "Create"], update: ["", "Update"], delete: ["bad", "Delete"] } as const;
 
 export interface Preview {
@@ -108,8 +107,8 @@ function Changes({ preview: { revision, plan, changes } }: { readonly preview: P
           <Diff
             key={chosen}
             keyName={shownKey(change.key)}
-            before={change.before?.value ?? NOTHING}
-            after={change.after?.value ?? NOTHING}
+            before={change.before?.value}
+            after={change.after?.value}
           />
         </>
       )}
