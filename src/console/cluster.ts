@@ -4,7 +4,8 @@ import { computed, signal } from "@preact/signals";
 import { Inspect, type OverviewResponse } from "../client/messages/mod.ts";
 import { EtcdError } from "../client/mod.ts";
 import { follow } from "./parts/follow.ts";
-import { who } from "./session.ts";
+import { noteRevision } from "./replacement.ts";
+import { refreshWho, who } from "./session.ts";
 
 /** The stream sends an overview every 2 s, so this much silence means that the connection is lost. */
 const SILENCE_MS = 10_000;
@@ -20,6 +21,9 @@ export function followOverview(signal: AbortSignal): void {
   // The last overview may be that of another user.
   overview.value = undefined;
   follow(Inspect.overview, {}, signal, (response) => {
+    // The data may have been replaced during the outage.
+    if (overviewProblem.value !== "") void refreshWho();
+    noteRevision(response.revision);
     overview.value = response;
     overviewProblem.value = "";
     isMemberUnreachable.value = false;

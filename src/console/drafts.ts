@@ -6,6 +6,7 @@
 
 import { computed, signal } from "@preact/signals";
 import { attempt } from "../base/errors/attempt.ts";
+import { onReplaced } from "./replacement.ts";
 import { who } from "./session.ts";
 import { type Format, isSecretKey } from "../client/inspect/mod.ts";
 
@@ -24,6 +25,9 @@ interface Kept extends Draft {
   readonly user: string;
 }
 
+/** The revision of a base that was read before the data was replaced. No key has it, so a save meets a conflict. */
+export const REPLACED_REVISION = -1n;
+
 const STORAGE_KEY = "keelson.drafts";
 
 const kept = signal<readonly Kept[]>(attempt(() => JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? "[]")) ?? []);
@@ -32,6 +36,12 @@ const kept = signal<readonly Kept[]>(attempt(() => JSON.parse(sessionStorage.get
 const unstored = signal<readonly Kept[]>([]);
 
 addEventListener("beforeunload", (event) => kept.value.length > 0 && event.preventDefault());
+
+onReplaced(() =>
+  store(
+    kept.peek().map(({ base, ...rest }) => ({ ...rest, base: base && { ...base, revision: `${REPLACED_REVISION}` } })),
+  )
+);
 
 /** The drafts of the user who is signed in. */
 export const drafts = computed(() => kept.value.filter(({ user }) => user === who.value?.user));

@@ -10,11 +10,12 @@ import { usePagePosition } from "./page_position.ts";
 import { isQuotaLow } from "./parts/findings.tsx";
 import { followedBy } from "./parts/format.ts";
 import { Icon, Mark } from "./parts/icons.tsx";
-import { dismissNotice, ShownNotice } from "./parts/notice.tsx";
+import { dismissNotice, notify, ShownNotice } from "./parts/notice.tsx";
 import { isUsingKeyboard, useShortcuts } from "./parts/shortcuts.ts";
 import { isHelpShown, ShortcutHelp } from "./parts/shortcut_help.tsx";
 import { switchTheme } from "./parts/theme.ts";
 import { useEvery, useRunning } from "./parts/use_loaded.ts";
+import { onReplaced } from "./replacement.ts";
 import { go, href, push, replace, route } from "./route.ts";
 import { isBackupBehind } from "./screens/backups.tsx";
 import { searchAgain } from "./screens/keys/mod.tsx";
@@ -23,6 +24,12 @@ import { logOut, mayWrite, refreshWho, who } from "./session.ts";
 import { isLoopbackHost } from "../base/addresses.ts";
 
 const PERMISSIONS_REFRESH_MS = 5000;
+
+onReplaced(() => {
+  ask(undefined);
+  dismissNotice();
+  notify("The cluster's data has been replaced, as by a restore.");
+});
 
 export function Frame() {
   useRunning(followOverview, []);

@@ -1,9 +1,11 @@
 /**
  * What the user has done on a screen, kept in memory so that it is there again after Back, or after an error has
- * replaced the screen for a while. It belongs to one user: it outlasts an expired session, but not a sign-out.
+ * replaced the screen for a while. It belongs to one user and one history of the cluster: it outlasts an expired session,
+ * but not a sign-out or a replacement of the data.
  */
 
 import { effect } from "@preact/signals";
+import { onReplaced } from "./replacement.ts";
 import { mustLogIn, who } from "./session.ts";
 
 const stores = new Set<{ clear(): void }>();
@@ -48,6 +50,8 @@ export class Kept<Value> {
 export function forgetKept(): void {
   for (const store of stores) store.clear();
 }
+
+onReplaced(forgetKept);
 
 let owner: string | undefined;
 

@@ -11,9 +11,10 @@
  * 4. A screen says so if its data is cut or may be out of date.
  * 5. A list renders only its visible rows and loads its data in pages, so its length does not matter.
  * 6. What the user has typed, scrolled to or collected survives live updates, an outage and navigation (kept.ts).
+ * 7. Nothing that was read from one history of the cluster is shown in, or written to, another (replacement.ts).
  *
- * Read in this order: route, deadline, session, cluster, drafts, kept, screens, frame; screens/ and, as they need them,
- * parts/.
+ * Read in this order: route, deadline, session, replacement, cluster, drafts, kept, screens, frame; screens/ and, as
+ * they need them, parts/.
  */
 
 import { render } from "preact";
@@ -21,6 +22,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Frame } from "./frame.tsx";
 import { Problem } from "./parts/screen.tsx";
 import { applyTheme } from "./parts/theme.ts";
+import { replacementCount } from "./replacement.ts";
 import { SignIn } from "./screens/sign_in.tsx";
 import { begin, explain, mustLogIn, who } from "./session.ts";
 
@@ -39,7 +41,7 @@ function Console() {
       </main>
     );
   }
-  return mustLogIn.value ? <SignIn /> : <Frame key={who.value.user} />;
+  return mustLogIn.value ? <SignIn /> : <Frame key={`${replacementCount.value} ${who.value.user}`} />;
 }
 
 applyTheme();

@@ -1564,6 +1564,11 @@ message WhoAmIResponse {
   string command_prefix = 13;
   // The keys that the caller may access.
   PermittedKeys permitted = 14;
+  // The random marks that tell this cluster from an earlier one with the same ID, as in WatchResponse. Empty if the
+  // cluster has none. Unset up to release 0.11.0.
+  optional string marks = 15;
+  // The revision of the responding member's store. 0 if authentication is enabled and the caller is not authenticated.
+  int64 revision = 16;
 }
 
 // The permissions of all of a user's roles. The spans of each list are sorted, and do not touch or overlap.
@@ -1848,7 +1853,7 @@ message Change {
   // The key after the change. For a delete, only \`key\` and \`mod_revision\` are set.
   mvccpb.KeyValue kv = 1;
   bool is_delete = 2;
-  // When this member applied the change, to the second; 0 if it has no record of that time.
+  // When the change was applied, to the second; 0 if no reachable member has a record of that time.
   int64 time_ms = 3;
 }
 

@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { marksText } from "../../base/history/marks.ts";
 import { ETCD_VERSION, KEELSON_VERSION } from "../../base/version.ts";
 import { ConsoleMode, type WhoAmIResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { type Caller, type Member, usersOf } from "../../member/mod.ts";
@@ -38,6 +39,8 @@ export function whoAmI(
     version: KEELSON_VERSION,
     etcdVersion: ETCD_VERSION,
     clusterId: member.clusterId,
+    marks: marksText(member.marks),
+    revision: isKnown ? BigInt(member.facade.revision) : 0n,
     memberId: member.id,
     memberName: isKnown ? member.name : "",
     permitted: isKnown ? { read: access.spansOf(caller, "read"), write: access.spansOf(caller, "write") } : {},

@@ -8,7 +8,7 @@ import { explain, writeCount } from "../session.ts";
 import { followedBy } from "./format.ts";
 import { dismissNotice, notify } from "./notice.tsx";
 import { Problem } from "./screen.tsx";
-import { beginWrite, mayBeWritten } from "./writer.ts";
+import { beginWrite, confirmHistory, isWriteOutdated, mayBeWritten } from "./writer.ts";
 
 export interface Written {
   /** Says what the store now holds. */
@@ -85,7 +85,7 @@ export async function write(
 }
 
 function offer(text: string, undo: Written["undo"]): void {
-  notify(text, undo && { of: undo.of, run: () => takeBack(undo) });
+  notify(text, undo && !isWriteOutdated() ? { of: undo.of, run: () => takeBack(undo) } : undefined);
 }
 
 /** Undo is offered again after a failed request. Any other error is the final result of the undo itself. */
@@ -94,6 +94,7 @@ function takeBack(undo: NonNullable<Written["undo"]>): void {
   void write(async () => {
     dismissNotice();
     notify(`Undoing the change to ${of}`);
+    await confirmHistory();
     await run();
     return { text: `Undid the change to ${of}` };
   }, (problem, error) => {

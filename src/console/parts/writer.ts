@@ -8,6 +8,7 @@ import type { Init, Method } from "../../client/messages/mod.ts";
 import { EtcdError, isOutcomeUnknown } from "../../client/mod.ts";
 import type { Cluster } from "../../client/rollback/mod.ts";
 import { Kept } from "../kept.ts";
+import { checkReplacement, replacementCount } from "../replacement.ts";
 import { etcd, learnWho } from "../session.ts";
 
 /** The number of writes whose unconfirmed attempts are remembered, and of such attempts for each. */
@@ -32,10 +33,23 @@ const unconfirmed = new Kept<Attempt<unknown>[]>(UNCONFIRMED_MAX);
 const doubted = new WeakSet<object>();
 
 let canceled: AbortSignal;
+let replacementCountAtBegin = 0;
 
 /** Begins a write that `signal` cancels. The page runs one write at a time. */
 export function beginWrite(signal: AbortSignal): void {
   canceled = signal;
+  replacementCountAtBegin = replacementCount.value;
+}
+
+/** Whether the cluster's data has been replaced since the write began. */
+export function isWriteOutdated(): boolean {
+  return replacementCount.value !== replacementCountAtBegin;
+}
+
+/** Rejects with an Error if the cluster's data has been replaced, which the page may not have noticed yet. */
+export async function confirmHistory(): Promise<void> {
+  await checkReplacement(readSignal());
+  if (isWriteOutdated()) throw new Error("The cluster's data has been replaced, so nothing was written to it.");
 }
 
 /** Returns the signal for a request of the write. Throws if the write has been canceled. */
@@ -55,6 +69,7 @@ export function call<Request, Response>(method: Method<Request, Response>, reque
  * must exclude each other. Resolves to undefined only if none of them was made.
  */
 export async function settle<Result>(name: string, attempt: Attempt<Result>): Promise<Result | undefined> {
+  await confirmHistory();
   const earlier = (unconfirmed.find(name)?.splice(0) ?? []) as Attempt<Result>[];
   let failure: unknown;
   try {
@@ -69,7 +84,7 @@ export async function settle<Result>(name: string, attempt: Attempt<Result>): Pr
   // A refusal may answer the browser's second copy of a request, which the client then reports as unknown.
   const mayBeMade = failure === undefined || (failure instanceof EtcdError && isOutcomeUnknown(failure));
   for (const each of mayBeMade ? [...earlier, attempt] : earlier) {
-    const finding = await each.find().catch((error): Finding<Result> => {
+    const finding = await findInSameHistory(each).catch((error): Finding<Result> => {
       doubt ??= error;
       return error instanceof EtcdError && error.reason === "REQUIRED_REVISION_HAS_BEEN_COMPACTED"
         ? "compacted"
@@ -80,7 +95,7 @@ export async function settle<Result>(name: string, attempt: Attempt<Result>): Pr
     // A request that was answered is no longer on its way.
     if (finding === "pending" && (each !== attempt || isLost || doubt !== undefined)) open.push(each);
   }
-  if (open.length > 0) unconfirmed.get(name, () => []).push(...open.slice(-UNCONFIRMED_MAX));
+  if (open.length > 0 && !isWriteOutdated()) unconfirmed.get(name, () => []).push(...open.slice(-UNCONFIRMED_MAX));
   // A failed condition also fails the earlier attempts that are on their way.
   if (doubt !== undefined || (failure !== undefined && open.length > 0)) {
     const error = failure ?? doubt;
@@ -89,6 +104,13 @@ export async function settle<Result>(name: string, attempt: Attempt<Result>): Pr
   }
   if (failure === undefined || isLost) return undefined;
   throw failure;
+}
+
+/** Another history may have a change that looks like the attempt's. */
+async function findInSameHistory<Result>(attempt: Attempt<Result>): Promise<Finding<Result>> {
+  const finding = await attempt.find();
+  if (typeof finding === "object") await confirmHistory();
+  return finding;
 }
 
 function isUnanswered(error: unknown): boolean {

@@ -32,7 +32,6 @@ const RANGES_MAX = 100;
 const FEEDS_MAX = 3;
 /** How often the times of new events are read. */
 const DATING_MS = 500;
-const NOTHING = new Uint8Array(0);
 
 const feeds = new Kept<Feed>(FEEDS_MAX, (feed) => feed.stop());
 
@@ -109,7 +108,7 @@ export function Watch() {
                 scope={scope}
                 head={
                   <>
-                    <span class="c6">Time</span>
+                    <span class="c6 optional">Time</span>
                     <span class="c5">Change</span>
                     <span>Key</span>
                     <span class="push optional">Value</span>
@@ -121,9 +120,11 @@ export function Watch() {
                 onChoose={(event) => feed.chosen.value = event}
                 draw={(event) => (
                   <>
-                    <span class="quiet small c6">{event.timeMs.value ? shortTime(event.timeMs.value) : ""}</span>
+                    <span class="quiet small c6 optional">
+                      {event.timeMs.value ? shortTime(event.timeMs.value) : ""}
+                    </span>
                     <KindOf event={event} />
-                    <span class="mono cut" title={event.name}>{event.name}</span>
+                    <span class="mono cut keeps-end" title={event.name}>{event.name}</span>
                     <span class="mono quiet cut rest optional">
                       {event.value === undefined ? "" : excerptOf(event.name, event.value)}
                     </span>
@@ -142,9 +143,9 @@ export function Watch() {
   );
 }
 
-function KindOf({ event: { value, previous } }: { readonly event: EventRow }) {
+function KindOf({ event: { value, isCreation } }: { readonly event: EventRow }) {
   if (value === undefined) return <span class="tag bad c5">Deleted</span>;
-  return previous === undefined ? <span class="tag good c5">Created</span> : <span class="tag c5">Changed</span>;
+  return isCreation ? <span class="tag good c5">Created</span> : <span class="tag c5">Changed</span>;
 }
 
 function EventView({ event, onClose }: { readonly event: EventRow; readonly onClose: () => void }) {
@@ -163,9 +164,9 @@ function EventView({ event, onClose }: { readonly event: EventRow; readonly onCl
         <a class="button" href={href("keys", { key: name })}>Current value</a>
         <a class="button" href={href("history", { key: name })}>History</a>
       </div>
-      {previous === undefined && value !== undefined
-        ? <Value keyName={name} value={value} />
-        : <Diff keyName={name} before={previous ?? NOTHING} after={value ?? NOTHING} />}
+      {previous === undefined
+        ? value && <Value keyName={name} value={value} />
+        : <Diff keyName={name} before={previous} after={value} />}
     </>
   );
 }

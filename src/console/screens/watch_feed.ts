@@ -4,9 +4,12 @@ import { batch, type Signal, signal } from "@preact/signals";
 import { timesOf } from "../../client/inspect/mod.ts";
 import { Inspect } from "../../client/messages/mod.ts";
 import type { Watch, WatchEvent } from "../../client/mod.ts";
+import { readThroughOutages } from "../parts/follow.ts";
+import { count } from "../parts/format.ts";
 import { shownKey } from "../parts/names.ts";
 import { Recent } from "../parts/recent.ts";
-import { etcd, explain } from "../session.ts";
+import { checkReplacement, noteRevision } from "../replacement.ts";
+import { etcd, explain, isOutage } from "../session.ts";
 
 const EVENTS_MAX = 1000;
 /** The maximum total size in bytes of the retained events' values. */
@@ -15,31 +18,21 @@ const EVENTS_SIZE_MAX = 50_000_000;
 const AWAY_MS_MAX = 600_000;
 const FIRST_KEY = Uint8Array.of(0);
 
-const GAPS = {
-  compacted: "Some events are missing, because they were compacted before they arrived.",
-  replaced: "The cluster's data has been replaced, as by a restore. The earlier events are those of the old data.",
-  stopped: "Some events may be missing, because the watch was stopped for a while.",
-} as const;
-
 /** One key, or the keys from `from` up to `to`. Without `to`, there is no end. */
 export type WatchedRange = { readonly key: Uint8Array } | { readonly from: Uint8Array; readonly to?: Uint8Array };
 
 export interface EventRow {
   /** A sequence number that identifies the event. */
   readonly number: number;
-  /** How often the cluster's data had been replaced before the event. Revisions may start again after that. */
-  readonly era: number;
   readonly revision: number;
   readonly key: Uint8Array;
   readonly name: string;
-  /** When the member applied the change. It is undefined until that has been read, and 0n if there is no record. */
+  /** When the change was applied. It is undefined until that has been read, and 0n if there is no record. */
   readonly timeMs: Signal<bigint | undefined>;
   readonly value: Uint8Array | undefined;
+  readonly isCreation: boolean;
+  /** Undefined for a creation, and if a compaction has removed it. */
   readonly previous: Uint8Array | undefined;
-}
-
-function isOlder(event: EventRow, other: EventRow): boolean {
-  return event.era === other.era ? event.revision < other.revision : event.era < other.era;
 }
 
 export class Feed {
@@ -53,9 +46,8 @@ export class Feed {
   /** Says why the events are incomplete, or is "". */
   readonly gap = signal("");
   readonly #ranges: readonly WatchedRange[];
-  readonly #recent = new Recent<EventRow>(EVENTS_MAX, EVENTS_SIZE_MAX, isOlder);
+  readonly #recent = new Recent<EventRow>(EVENTS_MAX, EVENTS_SIZE_MAX, (one, other) => one.revision < other.revision);
   #total = 0;
-  #era = 0;
   #running: AbortController | undefined;
   #awayTimer: ReturnType<typeof setTimeout> | undefined;
   #isDrawDue = false;
@@ -86,7 +78,7 @@ export class Feed {
   /** Reads the times that the shown events lack. An event may arrive long after its change, as after an outage. */
   async date(): Promise<void> {
     if (this.#isDating) return;
-    const events = this.shown.value.events.filter(({ timeMs, era }) => timeMs.value === undefined && era === this.#era);
+    const events = this.shown.value.events.filter(({ timeMs }) => timeMs.value === undefined);
     const changes = events.map(({ key, revision }) => ({ key, mod_revision: BigInt(revision) }));
     this.#isDating = true;
     // After a failure, the next call tries again.
@@ -98,16 +90,12 @@ export class Feed {
   async #run(): Promise<void> {
     const { signal } = this.#running = new AbortController();
     this.problem.value = "";
-    if (this.#total > 0) {
-      this.gap.value = GAPS.stopped;
-      // The data may have been replaced unnoticed.
-      this.#era++;
-    }
+    if (this.#total > 0) this.gap.value = "Some events may be missing, because the watch was stopped for a while.";
     try {
-      const watches = this.#ranges.map((range) => etcd.watch(range, { signal, hasPrevious: true }));
+      const watches = this.#ranges.map((range) => this.#watch(range, signal));
       await Promise.all([
         Promise.all(watches.map(({ begun }) => begun)).then(() => this.isBegun.value = true),
-        ...watches.map((watch, index) => this.#read(watch, this.#ranges[index])),
+        ...watches.map((watch, index) => this.#read(watch, this.#ranges[index], signal)),
       ]);
     } catch (error) {
       if (signal.aborted) return;
@@ -116,29 +104,35 @@ export class Feed {
     }
   }
 
-  async #read(watch: Watch, range: WatchedRange): Promise<void> {
-    let era = this.#era;
-    let reached = await watch.begun - 1;
-    for await (const event of watch) {
-      if (event.type !== "reset") {
-        this.#add(event, era);
-      } else if (event.revision >= reached && await isCompactedAfter(range, reached)) {
-        this.gap.value = GAPS.compacted;
-      } else {
-        this.gap.value = GAPS.replaced;
-        this.#era = Math.max(this.#era, ++era);
+  #watch(range: WatchedRange, signal: AbortSignal, fromRevision?: number): Watch {
+    return etcd.watch(range, { signal, hasPrevious: true, fromRevision, waitsForReady: fromRevision !== undefined });
+  }
+
+  /** After a compaction, a watch skips to the present. Another one then reads the events that the history still has. */
+  async #read(first: Watch, range: WatchedRange, signal: AbortSignal): Promise<void> {
+    let next = await first.begun;
+    for (let watch = first;; watch = this.#watch(range, signal, next)) {
+      for await (const event of watch) {
+        if (event.type === "reset") break;
+        this.#add(event);
+        next = event.revision + 1;
       }
-      reached = event.revision;
+      noteRevision(next - 1);
+      const oldest = await oldestRevision(range, signal);
+      if (oldest <= next) continue;
+      this.gap.value = `Events before revision ${count(oldest)} may be missing, because they were compacted.`;
+      next = oldest;
     }
   }
 
-  #add(event: Exclude<WatchEvent, { type: "reset" }>, era: number): void {
+  #add(event: Exclude<WatchEvent, { type: "reset" }>): void {
     const key = event.type === "put" ? event.entry.keyBytes : event.keyBytes;
     const value = event.type === "put" ? event.entry.bytes : undefined;
     const previous = event.previous?.bytes;
     const { revision } = event;
+    const isCreation = event.type === "put" && event.entry.version === 1;
     const timeMs = signal<bigint | undefined>(undefined);
-    const row = { number: ++this.#total, era, revision, key, name: shownKey(key), timeMs, value, previous };
+    const row = { number: ++this.#total, revision, key, isCreation, name: shownKey(key), timeMs, value, previous };
     this.#recent.add(row, (value?.length ?? 0) + (previous?.length ?? 0));
     // Render at most once per animation frame, however many events arrive.
     if (!this.#isDrawDue) requestAnimationFrame(() => this.#draw());
@@ -151,9 +145,16 @@ export class Feed {
   }
 }
 
-/** Whether a compaction explains why a watch could not continue after `revision`. It is assumed if the read fails. */
-function isCompactedAfter(range: WatchedRange, revision: number): Promise<boolean> {
+/** Resolves to the compact revision. If the data has been replaced, the feed is dropped first, which aborts `signal`. */
+async function oldestRevision(range: WatchedRange, signal: AbortSignal): Promise<number> {
   const key = "key" in range ? range.key : range.from;
   const request = { key: key.length > 0 ? key : FIRST_KEY, before_revision: 1n };
-  return etcd.call(Inspect.history, request).then(({ compact_revision }) => compact_revision > revision, () => true);
+  let oldest = 0;
+  await readThroughOutages(signal, async () => {
+    await checkReplacement(signal);
+    oldest = Number((await etcd.call(Inspect.history, request, { signal })).compact_revision);
+  }, (_, error) => {
+    if (!isOutage(error)) throw error;
+  });
+  return oldest;
 }

@@ -344,6 +344,10 @@ export class StateFacade {
     return this.#keyspace.alarms.list().map(({ memberId, type }) => ({ memberId, name: alarmName(type) }));
   }
 
+  get revision(): number {
+    return this.#keyspace.store.revision;
+  }
+
   /** How much is stored, how much may be, and what is running: for operators and for metrics. */
   get usage(): StateUsage {
     return usageOf(this.#keyspace, this.#parts.tokens.count);

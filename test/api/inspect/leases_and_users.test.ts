@@ -87,3 +87,13 @@ test("a user learns its own permissions as united spans, and a stranger learns n
   expect((await member.call(whoAmI, {})).permitted).toMatchObject({ read: [], write: [] });
   await member.stop();
 });
+
+test("WhoAmI has the cluster's marks, and for a user the revision", async () => {
+  const member = await withLeases([[1n, "a", "b"]]);
+  await enableAccess(member, { bob: ["r a-b"] });
+  const { marks, revision } = await member.call(whoAmI, {}, await logIn(member, "bob"));
+  expect(marks).toMatch(/^[0-9a-f]{12}$/);
+  expect(revision).toBe(3n);
+  expect(await member.call(whoAmI, {})).toMatchObject({ marks, revision: 0n });
+  await member.stop();
+});

@@ -163,23 +163,47 @@ export async function gaps(trial: Trial): Promise<void> {
   };
   const column = (selector: string) => page.locator(`.row > ${selector}`).allInnerTexts();
 
-  await trial.run("Watch names a compaction, and a replaced cluster, as the cause of a gap", async () => {
+  await trial.run("Watch names a compaction as the cause of a gap, and shows every event after it", async () => {
     using etcd = connect(member.url);
     await page.goto(`${member.url}/console/#/watch`);
     await sees(page, "No events yet");
     await whileCut(async () => {
       await etcd.put("old", "1");
       await etcd.call(KV.compact, { revision: BigInt(await etcd.put("old", "2")) });
+      await etcd.put("later", "1");
+      await etcd.put("later", "2");
     });
     await sees(page, "they were compacted");
-    await etcd.put("old", "3");
-    await page.getByRole("option").waitFor();
+    await until(async () => (await column("[title]")).join() === "later,later,old", "the events that the history has");
+    check((await column(".tag")).join() === "Changed,Created,Changed", (await column(".tag")).join());
+  });
+
+  await trial.run("Watch reports no gap if a compaction has removed no event", async () => {
+    using etcd = connect(member.url);
+    await page.goto(`${member.url}/console/#/watch?prefix=qa/`);
+    await sees(page, "No events yet");
+    await etcd.put("qa/a", "");
+    await sees(page, /^1 event$/);
+    await etcd.call(KV.compact, { revision: BigInt(await etcd.put("other", "")) });
+    await whileCut(async () => {
+      await member.restart("SIGTERM");
+      for (const value of ["1", "2", "3"]) await etcd.put("qa/a", value);
+    });
+    await sees(page, /^4 events$/);
+    check(await page.getByText("missing").count() === 0, "it reports a gap");
+  });
+
+  await trial.run("Watch drops the events of a wiped member", async () => {
+    using etcd = connect(member.url);
+    await page.goto(`${member.url}/console/#/watch`);
+    await page.getByRole("option").first().waitFor();
     await member.stop("SIGKILL");
     rmSync(member.dataDirectory, { recursive: true });
     member.spawn();
     await sees(page, "The cluster's data has been replaced");
+    await sees(page, "No events yet");
     await etcd.put("new", "1");
-    await until(async () => (await column("[title]")).join() === "new,old", "the new event above the old one");
+    await until(async () => (await column("[title]")).join() === "new", "only the new event");
   });
 
   await trial.run("events of two key ranges are in order after a reconnection, with their own times", async () => {

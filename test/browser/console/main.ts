@@ -31,6 +31,7 @@ import { longRollback } from "./long_rollback.ts";
 import { much } from "./much.ts";
 import { backupToAzure, backupToS3, demo, operating } from "./operating.ts";
 import { outcomes } from "./outcomes.ts";
+import { pastChanges, replaced } from "./replaced.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
 import { secret } from "./secret.ts";
@@ -71,6 +72,8 @@ try {
       longRollback,
       live,
       gaps,
+      replaced,
+      pastChanges,
       failover,
       editing,
       outcomes,

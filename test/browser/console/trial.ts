@@ -59,6 +59,11 @@ export class Trial {
     return new Trial(browser, await TemporaryHost.create([executable]));
   }
 
+  /** The command of the executable under test. */
+  get subject(): readonly string[] {
+    return this.#host.settings.subject;
+  }
+
   /** Creates a directory that is removed at the end of the story. */
   newDirectory(): string {
     return mkdtempSync(join(this.#host.directory, "more-"));

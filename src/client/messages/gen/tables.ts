@@ -617,6 +617,8 @@ export const WhoAmIResponse = /* @__PURE__ */ schema("WhoAmIResponse", () => ({
   grpc_url: string(12),
   command_prefix: string(13),
   permitted: message(14, () => PermittedKeys),
+  marks: optional(string(15)),
+  revision: int64(16),
 }));
 export type WhoAmIResponse = Of<typeof WhoAmIResponse>;
 

@@ -19,6 +19,7 @@ import { problemOf } from "./problem.ts";
 import { Rows } from "../rows.tsx";
 import { Problem } from "../screen.tsx";
 import { useLoaded } from "../use_loaded.ts";
+import { writer } from "../writer.ts";
 
 /** Why a run has stopped. */
 interface Stop {
@@ -48,7 +49,7 @@ export async function execute(preview: Preview, isContinued: boolean, onChange: 
     const onConflict = (conflict: Conflict) => void conflicts.push(conflict);
     const deletions = deletionsInHistory(etcd, plan);
     const rest = isContinued ? await planRest(etcd, plan, { onConflict, deletions }) : plan;
-    const outcome = await applyPlan(etcd, rest, { onConflict, onProgress: (outcome) => report({ outcome }) });
+    const outcome = await applyPlan(writer, rest, { onConflict, onProgress: (outcome) => report({ outcome }) });
     report({ state: "finished", outcome, others: await changedBesides(etcd, plan).catch(() => undefined) });
   } catch (error) {
     report({ state: "stopped", stop: { timeMs: Date.now(), isOutage: isOutage(error), problem: problemOf(error) } });

@@ -5,7 +5,7 @@ import { Inspect, type KeyValue, KV } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { afterOwnSaves, savedAs, saveValue } from "../../parts/changes.ts";
 import { type Format, formatsOf, SHOWN_SIZE_MAX, shownAs } from "../../../client/inspect/mod.ts";
-import { type Draft, dropDraft, findDraft, isTooLargeToStore, keepDraft } from "../../drafts.ts";
+import { type Draft, dropDraft, findDraft, isTooLargeToStore, keepDraft, REPLACED_REVISION } from "../../drafts.ts";
 import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_text.ts";
 import type { Editor, EditorOptions } from "../../parts/editor.ts";
 import { takeFocus } from "../../parts/focus.ts";
@@ -154,7 +154,9 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
     }
     const [now] = (await call(KV.range, { key })).kvs;
     const theirs = now && newDraft(now)?.text;
-    const conflict = now === undefined
+    const conflict = expected.current === REPLACED_REVISION
+      ? "The cluster's data was replaced while you were editing. Compare the values, then save again."
+      : now === undefined
       ? await explainGone(key, base.current.hasLease)
       : theirs === undefined
       ? "Another client saved a value that cannot be shown here while you were editing. Saving again replaces it."
