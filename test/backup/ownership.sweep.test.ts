@@ -285,6 +285,15 @@ test("a backup that vanishes begins again, and is reported until an operator con
   await world.server.stop();
 });
 
+test.each([0, 20])("a backup that vanishes after %d idle seconds is noticed before the next chunk", async (seconds) => {
+  const world = await stored(13);
+  await world.pass(seconds);
+  world.objects.contents.clear();
+  await world.pass(5, 1);
+  expect(world.archiver.statistics.loss).toMatchObject({ code: "BACKUP_VANISHED" });
+  await world.server.stop();
+});
+
 test("an archiver that fails between its head and its first manifest begins again, and reports no loss", async () => {
   const world = await BackupWorld.start(14);
   const { objects } = world;

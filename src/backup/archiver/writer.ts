@@ -156,9 +156,7 @@ export class Writer {
     await this.#requireNoOtherChunks();
     if (other !== undefined) throw new Discontinuity("shared", `another archiver has stored ${other}`);
     if (lastName === "" || names.includes(lastName)) return;
-    if (await timeline.parts.objects.read(lastName, 1) === undefined) {
-      throw new Discontinuity("shared", `${lastName} is missing`);
-    }
+    await this.#requireLastObject();
     timeline.warnOfUnlisted(lastName);
   }
 
@@ -250,11 +248,14 @@ export class Writer {
 
   /**
    * Rejects if another writer has stored chunks. That writer may belong to a peer or to a clone of the cluster. Only
-   * the chunks' links (digests that identify a Raft log) can tell which.
+   * the chunks' links (digests that identify a Raft log) can tell which. The listing includes the timeline's end, so it
+   * also shows a deletion of the backup.
    */
   async #requireNoOtherChunks(): Promise<void> {
-    const { timeline, position } = this.#end;
-    const { chunks } = await timeline.logAfter(`${timeline.name.folder}/log/${indexText(this.#checkedIndex + 1)}`);
+    const { timeline, position, lastName } = this.#end;
+    const listed = await timeline.logAfter(`${timeline.name.folder}/log/${indexText(this.#checkedIndex)}`);
+    if (lastName !== "" && listed.lastName === "") await this.#requireLastObject();
+    const chunks = listed.chunks.filter(({ last }) => last > this.#checkedIndex);
     const other = chunks.findLast(({ name }) => !this.#own.has(name));
     if (other !== undefined) {
       const head = await unlessDamaged(timeline.readHead(other));
@@ -265,5 +266,13 @@ export class Writer {
     // Remember own chunks beyond the end: an upload may have succeeded although its response was lost.
     const later = chunks.filter(({ last }) => last > position.index).map(({ name }) => name);
     for (const name of this.#own) if (!later.includes(name)) this.#own.delete(name);
+  }
+
+  /** Reads the object, because a listing may omit one that exists. */
+  async #requireLastObject(): Promise<void> {
+    const { timeline, lastName } = this.#end;
+    if (await timeline.parts.objects.read(lastName, 1) === undefined) {
+      throw new Discontinuity("shared", `${lastName} is missing`);
+    }
   }
 }
