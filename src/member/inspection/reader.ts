@@ -6,7 +6,7 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state/mvcc/mod.ts";
 import type { Lessor } from "../../state/lease/mod.ts";
 import { accessVersion, type Caller, permittedSpans, type Replica } from "../common/mod.ts";
-import { unite } from "../../base/key_spans.ts";
+import { clip, unite } from "../../base/key_spans.ts";
 
 /** Thrown by a step of an inspection that cannot continue. */
 export class InspectionError extends Error {
@@ -28,6 +28,9 @@ export interface KeyHead {
   readonly lease: bigint;
   readonly valueSize: number;
 }
+
+/** No client can name the empty key, which the row of a revision bump has. */
+export const CLIENT_KEYS: KeySpan = { start: Uint8Array.of(0), end: undefined };
 
 const record = new RecordView();
 
@@ -53,7 +56,7 @@ export class Reader {
   spans(): readonly KeySpan[] {
     const spans = permittedSpans(this.#replica.keyspace.auth, this.#caller, "read");
     if (typeof spans === "string") throw new InspectionError(spans);
-    return unite(spans);
+    return clip(unite(spans), CLIENT_KEYS);
   }
 
   /** A value that changes whenever `spans` may have shrunk. */

@@ -3,7 +3,7 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { RecordView } from "../../state/mvcc/mod.ts";
 import type { Replica } from "../common/mod.ts";
 import { folderEnd } from "./folder.ts";
-import type { Reader } from "./reader.ts";
+import { CLIENT_KEYS, type Reader } from "./reader.ts";
 import { clip, includes, prefixSpan } from "../../base/key_spans.ts";
 
 /** Maximum folders that are tracked. At the limit, the smaller half is forgotten. */
@@ -95,7 +95,7 @@ export function measureLargestKey(replica: Replica): Generator<SpaceProgress, vo
     get store() {
       return replica.keyspace.store;
     },
-    spans: () => [prefixSpan(EMPTY_BYTES)],
+    spans: () => [CLIENT_KEYS],
   };
   const query = { prefix: EMPTY_BYTES, delimiter: EMPTY_BYTES, limit: 1 };
   return measureSpace(reader, query, (key) => truncatedEnd(key, 0, undefined));

@@ -64,6 +64,12 @@ function pageOf(reader: Reader, query: Partial<FolderQuery>): FolderPage & { rea
 
 const shown = ({ name, keyCount }: FolderItem) => `${latin1(name)} ${keyCount}`;
 
+test("the row without a key that a restore has left is not listed", () => {
+  const replica = newReplica();
+  put(replica, ["", "\0", "a/b"]);
+  expect(pageOf(new Reader(replica, ANONYMOUS), {}).items.map(shown)).toEqual(["\0 0", "a/ 1"]);
+});
+
 function naive(keys: readonly string[], spans: readonly (readonly [string, string])[], prefix: string): string[] {
   const counts = new Map<string, number>();
   for (const key of keys.toSorted()) {
