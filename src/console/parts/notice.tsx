@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { Kept } from "../kept.ts";
 import { Icon } from "./icons.tsx";
 
 interface Notice {
@@ -16,10 +17,21 @@ const MS_PER_CHARACTER = 60;
 /** The notices, oldest first: at most one with Undo, and then one without. They expire only while the frame shows them. */
 export const notices = signal<readonly Notice[]>([]);
 
+/** The notice with Undo. It never expires, so it must be dropped when another user signs in. */
+const offered = new Kept<Notice>(1, remove);
+
+function remove(notice: Notice): void {
+  notices.value = notices.peek().filter((other) => other !== notice);
+}
+
 /** Shows a notice. Only another notice with Undo replaces one with Undo. */
 export function notify(text: string, undo?: Notice["undo"]): void {
-  const kept = undo === undefined ? notices.peek().filter((notice) => notice.undo !== undefined) : [];
-  notices.value = [...kept, { text, undo }];
+  const notice = { text, undo };
+  if (undo !== undefined) {
+    offered.clear();
+    offered.get("", () => notice);
+  }
+  notices.value = [...notices.peek().filter((other) => other.undo !== undefined), notice];
 }
 
 /** Removes all notices. */
@@ -38,7 +50,7 @@ export function ShownNotice() {
 function Line({ notice }: { readonly notice: Notice }) {
   const { text, undo } = notice;
   const element = useRef<HTMLDivElement>(null);
-  const dismiss = () => notices.value = notices.value.filter((other) => other !== notice);
+  const dismiss = () => remove(notice);
   useEffect(() => {
     if (undo !== undefined) return;
     // A notice that the user points at, or that has the focus, gets another period.

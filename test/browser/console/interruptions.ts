@@ -48,6 +48,20 @@ export async function interruptions(trial: Trial): Promise<void> {
     check(await button("Undo").count() === 0, "Undo is offered");
   });
 
+  await trial.run("Undo is not offered to the next user after a login has ended", async () => {
+    await etcd.put("private", "");
+    await page.goto(`${url}/console/#/keys?key=private`);
+    await button("Delete").click();
+    await button("Delete the key").click();
+    await button("Undo").waitFor();
+    await page.context().clearCookies();
+    await page.getByRole("link", { name: "History" }).first().click();
+    for (const label of ["User", "Password"]) await typeInto(page.getByLabel(label, { exact: true }), "alice");
+    await button("Sign in").click();
+    await button("Sign out").waitFor();
+    check(await button("Undo").count() === 0, "Undo is offered");
+  });
+
   await trial.run("a change that is canceled without a quorum is not made when the quorum returns", async () => {
     const [first, second, third] = await trial.startMembers(THREE);
     using etcd = connect(first.url);
