@@ -2,11 +2,11 @@
 
 import { Worker } from "node:worker_threads";
 import { assert } from "../../base/assert.ts";
-import type { Timer } from "../../io/clock.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
 import type { File, FileLoan } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { Bell, bellEnds, type Stage, type StageJob, type StageMemory } from "../../io/stages/mod.ts";
-import { systemClock, systemWaker, threadCpuSeconds, threadUrl } from "../../io/system/mod.ts";
+import { systemWaker, threadCpuSeconds, threadUrl } from "../../io/system/mod.ts";
 import { receivedError } from "./errors.ts";
 import type { JobReport, Order, Report, SocketReport, StageSetup } from "./messages.ts";
 import { watchForStall } from "./stall_watch.ts";
@@ -22,11 +22,12 @@ export interface SocketOwner {
 
 export class StageWorker implements Stage {
   readonly name: string;
-  /** Set for a stage that has sockets, which is then watched for a stall. A stalled job is noticed as a stalled disk. */
+  /** Set for a stage that has sockets, which is always watched for a stall. Any other is watched while it has a job. */
   sockets: SocketOwner | undefined = undefined;
   /** The bell of the streams that lead to the thread. */
   readonly bell: Bell;
   readonly #log: Logger;
+  readonly #clock: Clock;
   readonly #setup: StageSetup;
   readonly #jobs = new Map<number, (report: JobReport) => void>();
   readonly #memoryIds = new Map<StageMemory, number>();
@@ -36,11 +37,12 @@ export class StageWorker implements Stage {
   #threadId = 0;
   #lastJobId = 0;
 
-  constructor(name: string, log: Logger) {
+  constructor(name: string, log: Logger, clock: Clock) {
     const [own, other] = bellEnds();
     this.name = name;
     this.bell = new Bell(own, systemWaker);
     this.#log = log;
+    this.#clock = clock;
     this.#setup = { bell: other };
   }
 
@@ -78,6 +80,7 @@ export class StageWorker implements Stage {
       const buffer = this.#memoryIds.has(memory) ? undefined : memory.buffer;
       if (buffer !== undefined) this.#memoryIds.set(memory, id);
       this.tell({ kind: "job", id, name: job.name, input, memoryId: this.#memoryIds.get(memory)!, buffer, file: loan });
+      this.#watch();
       return new Promise((resolve) => this.#jobs.set(id, resolve));
     };
     return memory.lend(async () => {
@@ -123,11 +126,24 @@ export class StageWorker implements Stage {
     this.sockets?.onStartFailed();
   }
 
+  #watch(): void {
+    if (this.#state !== "stopped") this.#stallWatch ??= watchForStall(this.#clock, this.bell, this.#onStallChange);
+  }
+
+  #endJob(report: JobReport): void {
+    this.#jobs.get(report.id)!(report);
+    this.#jobs.delete(report.id);
+    if (this.sockets !== undefined || this.#jobs.size > 0) return;
+    this.#stallWatch!.cancel();
+    this.#stallWatch = undefined;
+    if (this.#state === "stalled") this.#onStallChange(false);
+  }
+
   readonly #onStallChange = (isStalled: boolean): void => {
     this.#state = isStalled ? "stalled" : "running";
     if (!isStalled) return this.#log.info("a stalled thread runs again", { thread: this.name });
-    this.#log.warn("a thread has stalled; the main thread takes over its connections", { thread: this.name });
-    this.sockets!.onStalled();
+    this.#log.warn("a thread has stalled; the main thread takes over its work", { thread: this.name });
+    this.sockets?.onStalled();
   };
 
   readonly #onReport = (report: Report): void => {
@@ -135,11 +151,8 @@ export class StageWorker implements Stage {
     if (report.kind === "running") {
       this.#state = "running";
       this.#threadId = report.threadId;
-      this.#stallWatch = this.sockets && watchForStall(systemClock, this.bell, this.#onStallChange);
-    } else if (report.kind !== "job done") this.sockets!.onReport(report);
-    else {
-      this.#jobs.get(report.id)!(report);
-      this.#jobs.delete(report.id);
-    }
+      if (this.sockets !== undefined) this.#watch();
+    } else if (report.kind === "job done") this.#endJob(report);
+    else this.sockets!.onReport(report);
   };
 }

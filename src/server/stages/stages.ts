@@ -18,8 +18,8 @@ export class Stages {
   readonly #sockets: PeerSockets;
 
   constructor(log: Logger) {
-    this.#log = new StageWorker("log", log);
-    this.#database = new StageWorker("database", log);
+    this.#log = new StageWorker("log", log, systemClock);
+    this.#database = new StageWorker("database", log, systemClock);
     this.#sockets = new PeerSockets(this.#log);
   }
 

@@ -6,11 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { JOB_STEP_BUDGET, STAGE_THREAD_SIZE } from "../../../src/base/limits.ts";
+import type { Clock } from "../../../src/io/clock.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import { ChecksumBatches, type Stage } from "../../../src/io/stages/mod.ts";
+import { CHECKSUM_JOB, ChecksumBatches, type Stage, StageMemory } from "../../../src/io/stages/mod.ts";
 import { systemClock, systemDisk } from "../../../src/io/system/mod.ts";
 import { measuredDisk, Statistics } from "../../../src/member/common/mod.ts";
 import { Stages } from "../../../src/server/stages/mod.ts";
+import { StageWorker } from "../../../src/server/stages/stage_worker.ts";
 import { Store } from "../../../src/state/mvcc/mod.ts";
 import { Database, type WritePace } from "../../../src/storage/database.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
@@ -80,4 +82,18 @@ test("hashes that run side by side get the main thread's result, even if one is 
   expect(jobCount).toBeGreaterThan(0);
   expect(await hash(0, Infinity)).toEqual(whole);
   expect(store.pinCount).toBe(0);
+});
+
+test("a thread that does not answer during a job is failing, and takes no other until that job ends", async () => {
+  const checks = new Set<() => void>();
+  const every = (_ms: number, check: () => void) => (checks.add(check), { cancel: () => checks.delete(check) });
+  const worker = new StageWorker("database", silentLogger, { every } as unknown as Clock);
+  await until(() => worker.takes(), "the thread runs");
+  const job = worker.run(CHECKSUM_JOB, { size: 0, wordCount: 0 }, new StageMemory(1024));
+  // The bell rings only after this synchronous code, so the thread cannot answer between the checks.
+  for (const check of [...checks, ...checks]) check();
+  expect([worker.isFailing, worker.takes()]).toEqual([true, false]);
+  await job;
+  expect([worker.isFailing, worker.takes(), checks.size]).toEqual([false, true, 0]);
+  await worker.terminate();
 });
