@@ -1,4 +1,4 @@
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { Inspect, KV, Maintenance, type SpaceResponse, type Use } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { overview } from "../cluster.ts";
@@ -7,7 +7,6 @@ import { argument, base64, bytesLiteral, type Commands, curlCall, keelson, types
 import { FindingCard, isQuotaLow } from "../parts/findings.tsx";
 import { readThroughOutages } from "../parts/follow.ts";
 import { count, counted, percent, size, time } from "../parts/format.ts";
-import { Tag } from "../parts/icons.tsx";
 import { keyBytes } from "../../base/text/key_text.ts";
 import { shownKey } from "../parts/names.ts";
 import { Empty, Head, Meter, Problem, Table } from "../parts/screen.tsx";
@@ -22,7 +21,7 @@ const DEACTIVATE = 2;
 const NOSPACE = 1;
 
 const ROWS_MAX = 100n;
-/** A count is out of date once the quota's usage has changed by this share. */
+/** The count is repeated once the quota's usage has fallen by this share. */
 const OUTDATED_RATIO = 0.1;
 
 export function Space() {
@@ -114,10 +113,10 @@ function Largest({ prefix, recount }: { readonly prefix: string; readonly recoun
   const [problem, setProblem] = useState("");
   const [startMs, setStartMs] = useState(Date.now);
   const used = Number(overview.value?.quota?.used);
-  const usedAtStart = useMemo(() => used, [startMs, Number.isNaN(used)]);
-  const isOutdated = used > (1 + OUTDATED_RATIO) * usedAtStart;
+  const usedMax = useRef(0);
+  if (used > usedMax.current) usedMax.current = used;
   // The usage falls a moment after a compaction, so it does not tell whether this count came before or after that.
-  const hasShrunk = used < (1 - OUTDATED_RATIO) * usedAtStart;
+  const hasShrunk = used < (1 - OUTDATED_RATIO) * usedMax.current;
   useEffect(() => void (hasShrunk && recount()), [hasShrunk]);
   useRunning((signal) =>
     readThroughOutages(signal, async () => {
@@ -155,11 +154,6 @@ function Largest({ prefix, recount }: { readonly prefix: string; readonly recoun
         {response?.uses.length === Number(ROWS_MAX) &&
           ` Only the ${ROWS_MAX} largest entries are listed.`}
       </p>
-      {isOutdated && (
-        <p role="status">
-          <Tag kind="warn" text="Out of date" /> The usage has changed since this count. Refresh counts again.
-        </p>
-      )}
       <Problem text={problem} />
       {response?.is_done && response.total !== undefined && <Legend total={response.total} />}
       {response?.is_done && response.uses.length === 0

@@ -37,7 +37,7 @@ export async function advice(trial: Trial): Promise<void> {
     await sees(page, "Writes are rejected until the alarm NOSPACE is disarmed.");
     await sees(page, /^11\d(?:\.\d)? kB in 1 key$/);
     await trial.look(page, "space-freed");
-    check(await page.getByText(/Out of date|quota is exceeded/).count() === 0, "the old state is shown");
+    check(await page.getByText(/quota is exceeded/).count() === 0, "the old state is shown");
     const status = await statusAt(url);
     check(status.includes("the quota has free space") && !status.includes("compaction"), status);
     await press(page, "Disarm the alarm");

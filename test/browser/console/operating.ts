@@ -79,7 +79,7 @@ export async function operating(trial: Trial): Promise<void> {
     const [share] = /\d+ %/.exec((await meter.getAttribute("aria-label"))!)!;
     const filled = (await meter.locator("i").boundingBox())!.width / (await meter.boundingBox())!.width;
     check(filled > 0.95 && Math.floor(filled * 100) === parseInt(share), `the bar is at ${filled}, for ${share}`);
-    await sees(page, "The usage has changed since this count.");
+    await sees(page, /^Counted at /);
     await trial.look(page, "space-full");
     await open("overview");
     await sees(page, `uses ${share} of its quota`);
