@@ -154,7 +154,6 @@ export function assemble(
     isAdministrator: (token) => facade.isAdministrator(token),
     state: () => metrics.state(),
     revisionAt: (ms) => serving.revisionAt(ms),
-    notedTimes: (revisions) => serving.notedTimes(revisions),
     series: (isDay) => metrics.series(isDay),
     load: (isByAddress) => load.measure(isByAddress),
     clients: (filter) => clients(filter),

@@ -222,7 +222,7 @@ export class Lifecycle {
     duties.start();
     space.start();
     metrics.start();
-    void revisionTimes.start();
+    void revisionTimes.start(this.whenReady);
     startAutoCompaction();
     if (compaction !== undefined) compactions.start(compaction);
   }

@@ -39,7 +39,7 @@ import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { LOAD_WINDOW_MS, type LoadMeter, raftDetails } from "./stats/mod.ts";
 import { TokenTable } from "./tokens/mod.ts";
 import type { ClaimRelay, LedgerExchange, ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
-import { bestRecords, earliestTimes, type StateFacade } from "./facade/mod.ts";
+import { bestRecords, type StateFacade } from "./facade/mod.ts";
 
 /** The part of `Status` about raft. */
 export interface RaftStatus {
@@ -254,14 +254,6 @@ export class Member implements MemberDatabase {
   /** Returns when a revision was written, in milliseconds since 1970, or 0 if that is unknown. */
   timeOf(revision: number): number {
     return this.#parts.serving.revisionTimes.timeOf(revision);
-  }
-
-  /** Like `timeOf`, but asks the peers too if this member may have missed a revision's time, as while it was down. */
-  async timesOf(revisions: readonly number[]): Promise<number[]> {
-    const { serving, cluster: { peerClient } } = this.#parts;
-    const own = serving.notedTimes(revisions);
-    const asked = revisions.some((revision) => serving.revisionTimes.isDoubtful(revision)) ? this.members : [];
-    return earliestTimes(own, await Promise.all(asked.map(({ id }) => peerClient.notedTimes(id, revisions))));
   }
 
   /** The revisions that the cluster has recorded around a time in milliseconds since 1970. */

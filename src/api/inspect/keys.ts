@@ -97,11 +97,10 @@ export async function history(
   const query = { key, beforeRevision: clampInt64(beforeRevision), limit: limitOf(limit, 20) };
   const found = await member.facade.inspection.changes(caller, call, query);
   if (typeof found === "string") throw fromApply(found);
-  const times = await member.timesOf(found.changes.map(({ head }) => head.modRevision));
-  const changes = found.changes.map(({ head, value, isDelete }, index) => ({
+  const changes = found.changes.map(({ head, value, isDelete }) => ({
     kv: { ...keyValueOf(head), value },
     isDelete,
-    timeMs: BigInt(times[index]),
+    timeMs: BigInt(member.timeOf(head.modRevision)),
   }));
   return { changes, compactRevision: BigInt(found.compactRevision), more: found.more };
 }

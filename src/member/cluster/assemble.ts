@@ -29,7 +29,6 @@ export interface ClusterLinks
       | "lastRenewals"
       | "secretUse"
       | "revisionAt"
-      | "notedTimes"
       | "capacity"
       | "tokens"
     >,

@@ -41,4 +41,3 @@ export type { WatchChangeOutcome, WatchRelay } from "./watch_relay.ts";
 export { PeerClient } from "./peer_client.ts";
 export type { LogHold } from "./log_holds.ts";
 export type { LedgerExchange } from "./ledger_exchange.ts";
-export type { NotedTimes } from "./peer_texts.ts";

@@ -33,15 +33,7 @@ import type { PeerRequest, PeerResponse, Transport } from "../../cluster/peer/mo
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { LeaseTime } from "../common/mod.ts";
 import { hashKvBody, readHashKv } from "./peer_hash.ts";
-import {
-  type BatchKind,
-  DAY_QUERY,
-  type Endpoint,
-  ENDPOINTS,
-  isIntegerArray,
-  type NotedTimes,
-  PROMOTION_TEXTS,
-} from "./peer_texts.ts";
+import { type BatchKind, DAY_QUERY, type Endpoint, ENDPOINTS, PROMOTION_TEXTS } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
 import {
   asOriginReport,
@@ -247,12 +239,6 @@ export class PeerClient {
   async revisionAt(to: bigint, ms: number): Promise<RevisionAtResponse | undefined> {
     const body = toBinary(RevisionAtRequestSchema, create(RevisionAtRequestSchema, { timeMs: BigInt(ms) }));
     return read(RevisionAtResponseSchema, await this.#ask(to, ENDPOINTS.revisionAt, PEER_STATE_MS_MAX, body));
-  }
-
-  async notedTimes(to: bigint, revisions: readonly number[]): Promise<NotedTimes | undefined> {
-    const response = await this.#ask(to, ENDPOINTS.notedTimes, PEER_STATE_MS_MAX, utf8(JSON.stringify(revisions)));
-    const { nowMs, times } = (response?.status === 200 ? parseObject(utf8Text(response.body)) : undefined) ?? {};
-    return typeof nowMs === "number" && isIntegerArray(times) ? { nowMs, times } : undefined;
   }
 
   #ask(

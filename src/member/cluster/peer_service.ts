@@ -12,7 +12,6 @@ import {
 } from "@bufbuild/protobuf";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors/attempt.ts";
-import { parseJson } from "../../base/text/json_text.ts";
 import { parseInteger } from "../../base/text/scalars.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
@@ -47,10 +46,8 @@ import {
   DAY_QUERY,
   ENDPOINTS,
   get,
-  isIntegerArray,
   JSON_TYPE,
   LEASE_TEXTS,
-  type NotedTimes,
   PROMOTION_TEXTS,
   PROTOBUF_TYPE,
   textResponse,
@@ -109,7 +106,6 @@ export interface PeerServiceParts
   readonly lastRenewals: (ids: readonly bigint[]) => LastRenewalsResponse;
   readonly secretUse: (ca: string) => Promise<MemberSecretUse>;
   readonly revisionAt: (ms: number) => RevisionAtResponse;
-  readonly notedTimes: (revisions: readonly number[]) => NotedTimes;
   /** Takes a peer's report of its capacity, and returns this member's. */
   readonly capacity: (report: Uint8Array) => Uint8Array;
   /** Returns the changes to the table of auth tokens that a peer asks for. */
@@ -163,7 +159,6 @@ export class PeerService {
       lastRenewals: (request) => this.#lastRenewals(request),
       secretUse: (request) => this.#secretUse(request),
       revisionAt: (request) => this.#revisionAt(request),
-      notedTimes: (request) => this.#notedTimes(request),
       capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),
       tokens: (request) => this.#tokens(request),
       changeWatch: parts.changeWatch,
@@ -200,12 +195,6 @@ export class PeerService {
     const request = readRequest(SecretUseRequestSchema, peerRequest);
     if ("status" in request) return request;
     return protobufResponse(MemberSecretUseSchema, await this.#parts.secretUse(request.ca));
-  }
-
-  #notedTimes({ body }: PeerRequest): PeerResponse {
-    const revisions = parseJson(utf8Text(body));
-    if (!isIntegerArray(revisions)) return textResponse(400, "the body is not an array of revisions");
-    return { status: 200, contentType: JSON_TYPE, body: utf8(JSON.stringify(this.#parts.notedTimes(revisions))) };
   }
 
   #revisionAt(peerRequest: PeerRequest): PeerResponse {

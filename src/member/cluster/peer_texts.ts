@@ -34,8 +34,6 @@ export const ENDPOINTS = {
   secretUse: post("/keelson/v1/secret-use", PROTOBUF_TYPE),
   /** Looks up the revision at a given time. The request body is a RevisionAtRequest. */
   revisionAt: post("/keelson/v1/revision-at", PROTOBUF_TYPE),
-  /** Responds to an array of revisions with their `NotedTimes`. */
-  notedTimes: post("/keelson/v1/revision-times", JSON_TYPE),
   /** Two members exchange their CapacityReports, in the request and in the response. */
   capacity: post("/keelson/v1/capacity", JSON_TYPE),
   /** Returns the changes to a member's table of auth tokens (member/tokens/exchange.ts). */
@@ -89,14 +87,4 @@ export function get(path: string, contentType: string = ""): Endpoint {
 
 function post(path: string, contentType: string = ""): Endpoint {
   return { method: "POST", path, contentType };
-}
-
-/** When a member noted some revisions, and what its clock shows now, in milliseconds since 1970. 0 is an unknown time. */
-export interface NotedTimes {
-  readonly nowMs: number;
-  readonly times: readonly number[];
-}
-
-export function isIntegerArray(value: unknown): value is number[] {
-  return Array.isArray(value) && value.every(Number.isSafeInteger);
 }

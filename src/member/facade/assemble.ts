@@ -12,7 +12,6 @@ import { AppliedOperations } from "./applied_operations.ts";
 import { LeaseDuties } from "../leases/mod.ts";
 import { recordsOf } from "./cluster_times.ts";
 import { ResponseHeaders } from "./response_headers.ts";
-import type { NotedTimes } from "../cluster/mod.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { StateFacade, type StateFacadeParts } from "./state_facade.ts";
 
@@ -32,7 +31,6 @@ export interface FacadeSubsystem {
   readonly revisionTimes: RevisionTimes;
   /** Returns the revisions that this member has recorded around a time, without asking its peers. */
   readonly revisionAt: (ms: number) => RevisionAtResponse;
-  readonly notedTimes: (revisions: readonly number[]) => NotedTimes;
   readonly appliedOperations: AppliedOperations;
 }
 
@@ -86,9 +84,5 @@ export function assembleFacade(common: Common, links: FacadeLinks): FacadeSubsys
     warningApplyMs: options.warningApplyMs,
   });
   const revisionAt = (ms: number) => recordsOf(revisionTimes.around(ms), common.clock.wallMs());
-  const notedTimes = (revisions: readonly number[]) => ({
-    nowMs: Math.round(common.clock.wallMs()),
-    times: revisions.map((revision) => revisionTimes.timeOf(revision)),
-  });
-  return { facade, leaseDuties: duties, headers, revisionTimes, revisionAt, notedTimes, appliedOperations };
+  return { facade, leaseDuties: duties, headers, revisionTimes, revisionAt, appliedOperations };
 }

@@ -1,9 +1,7 @@
-/** Relates revisions and times by all members' records, since a stalled member records its revisions late. */
+/** Finds the revision at a given time from all members' records, since a stalled member records its revisions late. */
 import { create } from "@bufbuild/protobuf";
 import { type RevisionAtResponse, RevisionAtResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
-import type { NotedTimes } from "../cluster/mod.ts";
 import type { RevisionsAround } from "./revision_times.ts";
-import { UNKNOWN } from "./times_file.ts";
 
 /** The records of a member whose clock differs by more than this are not used: they could select a later state. */
 const CLOCK_SKEW_MS_MAX = 2000;
@@ -33,13 +31,4 @@ export function bestRecords(
     Number(b.revision - a.revision) || nextMs(a) - nextMs(b)
   );
   return { ...best, nowMs: own.nowMs, unheardMembers: others.length - heard.length };
-}
-
-/** Returns the earliest known time of each revision. `others` has undefined for each peer that did not respond. */
-export function earliestTimes(own: NotedTimes, others: readonly (NotedTimes | undefined)[]): number[] {
-  const heard = others.flatMap((one) => one && Math.abs(one.nowMs - own.nowMs) <= CLOCK_SKEW_MS_MAX ? [one] : []);
-  return own.times.map((_, index) => {
-    const known = [own, ...heard].map(({ times }) => times[index]).filter((ms) => ms > UNKNOWN);
-    return known.length === 0 ? UNKNOWN : Math.min(...known);
-  });
 }

@@ -10,7 +10,7 @@
  * cluster_times), state_facade; assemble.
  */
 
-export { bestRecords, earliestTimes } from "./cluster_times.ts";
+export { bestRecords } from "./cluster_times.ts";
 export type { LoginError } from "./logins.ts";
 export type { CredentialEnd, CredentialUse, QueueAccess } from "./open_credentials.ts";
 export { newestRevisionTime, type RevisionTime } from "./times_file.ts";

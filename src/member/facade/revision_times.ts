@@ -13,8 +13,6 @@ const REVISION_TIMES_NOTE_MS = 1000;
 const REVISION_TIMES_SAVE_MS = 10_000;
 /** The maximum number of notes. */
 const REVISION_TIMES_MAX = 65_536;
-/** A member that has started is taken to catch up within this time of its first note. */
-const CATCH_UP_MS_MAX = 60_000;
 
 export interface RevisionTimesParts {
   readonly clock: Clock;
@@ -70,9 +68,11 @@ export class RevisionTimes {
     this.#tasks = new TaskGroup(parts.clock);
   }
 
-  async start(): Promise<void> {
+  /** `whenCaughtUp` resolves once the member has the revisions that the cluster wrote while it was down. */
+  async start(whenCaughtUp?: Promise<void>): Promise<void> {
     const { clock, disk, path, revision } = this.#parts;
     const current = revision();
+    const caughtUp = whenCaughtUp?.then(revision, () => current);
     let earlier: readonly Stretch[] = [];
     await this.#tryOnDisk(async () => {
       const { notes, stretches } = await readTimes(disk, path);
@@ -87,6 +87,7 @@ export class RevisionTimes {
     this.#stretches = new Stretches(clock, earlier, revision());
     this.#tasks.every(REVISION_TIMES_NOTE_MS, () => this.#note());
     this.#tasks.every(REVISION_TIMES_SAVE_MS, () => void (this.#isSaveDue && this.#save()));
+    void caughtUp?.then((last) => this.#forget(current, last));
   }
 
   async stop(): Promise<void> {
@@ -102,16 +103,6 @@ export class RevisionTimes {
     // A revision of the last second has no note yet, so the current time stands for it.
     if (revision > (this.#notes.at(-1)?.revision ?? Infinity)) return Math.round(this.#parts.clock.wallMs());
     return this.#notes[partitionPoint(this.#notes, (note) => note.revision < revision)]?.ms ?? UNKNOWN;
-  }
-
-  /** Whether a peer may know a revision's time better: this member has none, or may have noted it while catching up. */
-  isDoubtful(revision: number): boolean {
-    const ms = this.timeOf(revision);
-    const start = this.#stretches?.all.findLast(({ afterRevision, jumpMs }) =>
-      jumpMs === 0 && afterRevision < revision
-    );
-    if (ms === UNKNOWN || start === undefined) return ms === UNKNOWN;
-    return ms - Math.max(start.startMs, this.timeOf(start.afterRevision + 1)) < CATCH_UP_MS_MAX;
   }
 
   /** Returns the newest revision since which the member has run for at least `ageMs`, over all its starts; or 0. */
@@ -151,6 +142,15 @@ export class RevisionTimes {
     // have noted those changes late.
     const wasRunning = started.startMs + started.correctionMs <= ms;
     return { before, after, isExact: wasRunning && after.ms - spreadMs > ms };
+  }
+
+  /** Makes the times of the revisions after `from` up to `to` unknown. */
+  #forget(from: number, to: number): void {
+    if (to <= from) return;
+    const countUpTo = (last: number): number => partitionPoint(this.#notes, (note) => note.revision <= last);
+    const first = countUpTo(from);
+    this.#notes.splice(first, countUpTo(to) - first, { revision: to, ms: UNKNOWN });
+    if (first < this.#savedCount) this.#savedCount = 0;
   }
 
   #note(): void {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { bestRecords, earliestTimes, recordsOf } from "../../../src/member/facade/cluster_times.ts";
+import { bestRecords, recordsOf } from "../../../src/member/facade/cluster_times.ts";
 import { SimulatedCluster } from "../../harness/cluster.ts";
 import { put, untilEqual } from "../cluster_support.ts";
 
@@ -34,29 +34,19 @@ test("a member whose clock is behind does not select a later state", () => {
   expect(bestRecords(at(5, 600_000), [at(9, 1000), at(6, 600_500)])).toMatchObject({ revision: 6n, unheardMembers: 1 });
 });
 
-test("a member gives the cluster's times for the changes that it missed or forgot in a crash", async () => {
+test("a member gives no time for the changes that it missed, and dates later ones by itself", async () => {
   const cluster = await SimulatedCluster.start(3);
   const { clock } = cluster;
   const leader = await cluster.untilLeader();
   const [late] = cluster.others(leader);
-  const writtenMs: number[] = [];
-  const write = async () => {
-    await put(cluster, leader, "key", "");
-    writtenMs.push(clock.wallMs());
-    await clock.advance(3000);
-  };
-  await write();
   cluster.crash(late);
-  await write();
-  await write();
+  for (const key of ["first", "second"]) await put(cluster, leader, key, "");
+  await clock.advance(3000);
   await cluster.restart(late);
-  await untilEqual(cluster);
-  await clock.advance(2000);
-  const times = await cluster.wait(late.running.timesOf([2, 3, 4]));
-  expect(times.map((ms, index) => Math.abs(ms - writtenMs[index]) <= 1100)).toEqual([true, true, true]);
-});
-
-test("the time of a revision is the earliest known one among the members whose clocks agree", () => {
-  const others = [{ nowMs: 9000, times: [3000, 0, 0] }, { nowMs: 1000, times: [1, 1, 1] }, undefined];
-  expect(earliestTimes({ nowMs: 9500, times: [8000, 8000, 0] }, others)).toEqual([3000, 8000, 0]);
+  await cluster.wait(late.running.whenReady);
+  await put(cluster, leader, "third", "");
+  const writtenMs = clock.wallMs();
+  await clock.advance(3000);
+  expect([2, 3].map((revision) => late.running.timeOf(revision))).toEqual([0, 0]);
+  expect(Math.abs(late.running.timeOf(4) - writtenMs)).toBeLessThan(1100);
 });
