@@ -21,8 +21,8 @@ export function followOverview(signal: AbortSignal): void {
   // The last overview may be that of another user.
   overview.value = undefined;
   follow(Inspect.overview, {}, signal, (response) => {
-    // The data may have been replaced during the outage.
-    if (overviewProblem.value !== "") void refreshWho();
+    // The data may have been replaced during an outage. To tell, the page must have seen the log of its newest changes.
+    if (overviewProblem.value !== "" || response.revision !== (overview.value ?? response).revision) void refreshWho();
     noteRevision(response.revision);
     overview.value = response;
     overviewProblem.value = "";

@@ -3,10 +3,12 @@
  * whatever the page remembers of the data is dropped (`onReplaced`).
  *
  * The signs are those by which a client's watcher ends: another cluster ID, other marks, or a revision that went back.
+ * An older copy of a disk shows none of them once it has caught up, but its log has forked from the one seen before.
  */
 
 import { signal } from "@preact/signals";
 import { attempt } from "../base/errors/attempt.ts";
+import { areForked, type FailoverLog } from "../base/history/forks.ts";
 import { compareMarks } from "../base/history/marks.ts";
 import { Inspect, KV, type WhoAmIResponse } from "../client/messages/mod.ts";
 import { etcd, mustLogIn, who } from "./session.ts";
@@ -15,6 +17,8 @@ interface History {
   readonly clusterId: string;
   /** Undefined until a member has reported them, which 0.11.0 does not. */
   readonly marks: string | undefined;
+  /** The longest log that a member has reported. */
+  readonly log?: FailoverLog | undefined;
   /** The highest revision that the page has seen. */
   readonly revision: number;
 }
@@ -45,13 +49,21 @@ export async function checkReplacement(signal: AbortSignal): Promise<void> {
 
 async function compare(fresh: WhoAmIResponse, signal?: AbortSignal): Promise<void> {
   const clusterId = String(fresh.cluster_id);
-  const before = known ?? { clusterId, marks: undefined, revision: 0 };
+  const before: History = known ?? { clusterId, marks: undefined, revision: 0 };
   const marks = fresh.marks ?? before.marks;
-  const isOther = clusterId !== before.clusterId || compareMarks(before.marks ?? marks ?? "", marks ?? "") !== "same";
+  const log = attempt((): FailoverLog => JSON.parse(fresh.log_summary));
+  const isForked = log !== undefined && before.log !== undefined && areForked(log, before.log);
+  const isOther = isForked || clusterId !== before.clusterId ||
+    compareMarks(before.marks ?? marks ?? "", marks ?? "") !== "same";
   const countBefore = replacementCount.peek();
   const isReplaced = isOther || await hasGoneBack(fresh, before.revision, signal);
   if (countBefore !== replacementCount.peek()) return;
-  remember({ clusterId, marks: isReplaced ? fresh.marks : marks, revision: isReplaced ? 0 : known?.revision ?? 0 });
+  const longest = (log?.commit ?? 0) < (known?.log?.commit ?? 0) ? known!.log : log;
+  remember(
+    isReplaced
+      ? { clusterId, marks: fresh.marks, log, revision: 0 }
+      : { clusterId, marks, log: longest, revision: known?.revision ?? 0 },
+  );
   noteRevision(fresh.revision);
   if (!isReplaced) return;
   for (const forget of listeners) forget();

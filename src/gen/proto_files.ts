@@ -1569,6 +1569,9 @@ message WhoAmIResponse {
   optional string marks = 15;
   // The revision of the responding member's store. 0 if authentication is enabled and the caller is not authenticated.
   int64 revision = 16;
+  // The last terms of the member's Raft log, from which the console tells a restart from a disk that went back. Its format
+  // may change. Empty if authentication is enabled and the caller is not authenticated, and up to release 0.11.0.
+  string log_summary = 17;
 }
 
 // The permissions of all of a user's roles. The spans of each list are sorted, and do not touch or overlap.

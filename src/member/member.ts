@@ -15,7 +15,7 @@ import {
   type TopResponse,
 } from "../gen/keelson/v1/inspect_pb.ts";
 import type { Keyspace } from "../state/keyspace/mod.ts";
-import type { ClusterMember, Membership } from "../cluster/membership/mod.ts";
+import type { ClusterMember, FailoverLog, Membership } from "../cluster/membership/mod.ts";
 import { assemble, type Foundation, type Subsystems } from "./assemble.ts";
 import { conditionsOf, membersIgnoringRevocations, membersOfUnknownRelease } from "./conditions.ts";
 import { bootstrap } from "./startup/mod.ts";
@@ -134,6 +134,10 @@ export class Member implements MemberDatabase {
    */
   get marks(): Readonly<Record<string, string>> {
     return this.#parts.bootstrapped.data.file.record.history.marks;
+  }
+
+  get failoverLog(): FailoverLog {
+    return this.#parts.bootstrapped.data.failover.current();
   }
 
   /** The longest iteration of the member's loop so far, in milliseconds. */

@@ -1,11 +1,15 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { marksText } from "../../base/history/marks.ts";
 import { ETCD_VERSION, KEELSON_VERSION } from "../../base/version.ts";
+import { type FailoverLog, recentRanges } from "../../cluster/membership/mod.ts";
 import { ConsoleMode, type WhoAmIResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { type Caller, type Member, usersOf } from "../../member/mod.ts";
 
 /** Whether the console is served at /console/, and whether it may write. */
 export type ConsoleSetting = "on" | "read-only" | "off";
+
+/** A digest is the checksum of an entry that the caller may have no right to read, so it gets only a part. */
+const DIGEST_DIGITS = 4;
 
 const MODES = { on: ConsoleMode.ON, "read-only": ConsoleMode.READ_ONLY, off: ConsoleMode.OFF };
 
@@ -41,9 +45,15 @@ export function whoAmI(
     clusterId: member.clusterId,
     marks: marksText(member.marks),
     revision: isKnown ? BigInt(member.facade.revision) : 0n,
+    logSummary: isKnown ? summaryOf(member.failoverLog) : "",
     memberId: member.id,
     memberName: isKnown ? member.name : "",
     permitted: isKnown ? { read: access.spansOf(caller, "read"), write: access.spansOf(caller, "write") } : {},
     roles: user === "" ? [] : [...new Set(names.flatMap((name) => [...access.rolesOf(name)]))],
   };
+}
+
+function summaryOf({ ranges, commit }: FailoverLog): string {
+  const recent = recentRanges(ranges).map((range) => ({ ...range, digest: range.digest?.slice(-DIGEST_DIGITS) }));
+  return JSON.stringify({ ranges: recent, commit });
 }

@@ -1,5 +1,6 @@
 import { type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { equalBytes } from "../../base/bytes.ts";
 import { singleSpan } from "../../base/key_spans.ts";
 import { overview } from "../cluster.ts";
 import { type Change, type HistoryResponse, Inspect } from "../../client/messages/mod.ts";
@@ -76,12 +77,17 @@ interface Known {
  * the page does not overlap them, or if there was a new compaction.
  */
 function withNewest(known: Known | undefined, { changes, more, compact_revision }: HistoryResponse): Known {
-  const newest = known?.changes[0]?.kv?.mod_revision;
-  const count = changes.findIndex(({ kv }) => kv!.mod_revision === newest);
+  const count = changes.findIndex((change) => isSameChange(change, known?.changes[0]));
   if (known !== undefined && count >= 0 && known.compactRevision === compact_revision) {
     return { ...known, changes: [...changes.slice(0, count), ...known.changes] };
   }
   return { changes, isWhole: !more, compactRevision: compact_revision };
+}
+
+/** A revision alone does not identify a change, because a disk that goes back uses it again. */
+function isSameChange({ kv, is_delete }: Change, other: Change | undefined): boolean {
+  return kv!.mod_revision === other?.kv?.mod_revision && is_delete === other.is_delete &&
+    equalBytes(kv!.value, other.kv!.value);
 }
 
 function withOlder(known: Known | undefined, last: Change, page: HistoryResponse): Known | undefined {

@@ -113,6 +113,31 @@ export async function replaced(trial: Trial): Promise<void> {
     await sees(page, "This key has no history");
   });
 
+  await trial.run("so does a copy whose revision has overtaken the page's", async () => {
+    const copy = join(directory, "overtaking");
+    await etcd.put("forked", "shared");
+    await member.stop();
+    cpSync(member.dataDirectory, copy, { recursive: true });
+    member.spawn();
+    await member.ready();
+    const revision = await etcd.put("forked", "old one");
+    await edit("forked", "old two");
+    await press("Save");
+    await button("Undo").waitFor();
+    await open(`history?key=forked&revision=${revision}`);
+    await sees(page, "old one");
+    await page.getByText(REPLACED).waitFor({ state: "detached" });
+    await page.context().setOffline(true);
+    await replace(() => cpSync(copy, member.dataDirectory, { recursive: true }));
+    for (const value of ["new one", "new two", "new three"]) await etcd.put("forked", value);
+    await page.context().setOffline(false);
+    await sees(page, REPLACED);
+    check(await button("Undo").count() === 0, "Undo is still offered");
+    await press("Restore this value");
+    await sees(page, /^Restored forked/);
+    await holds("forked", "new one");
+  });
+
   await trial.run("Undo writes nothing into data whose replacement the page has not noticed", async () => {
     await replace();
     await etcd.put("size", "old");
@@ -173,20 +198,14 @@ export async function pastChanges(trial: Trial): Promise<void> {
     await trial.look(page, "history-marked");
   });
 
-  await trial.run("changes that were written while the member was down have their own times", async () => {
+  await trial.run("changes that were written while the member was down have no false time", async () => {
     using client = connect(other.url);
     await member.stop();
-    const first = await client.put("missed", "1");
-    await page.waitForTimeout(3000);
-    const second = await client.put("missed", "2");
+    await client.put("missed", "1");
     member.spawn();
     await member.ready();
-    const timeOf = async (revision: number) => {
-      await open(`history?key=missed&revision=${revision}`);
-      await sees(page, `at revision ${revision}`);
-      return (await page.locator(".detail > p").first().innerText()).split(",")[0];
-    };
-    check(await timeOf(first) !== await timeOf(second), "both have the time at which the member caught up");
+    await open("history?key=missed");
+    await sees(page, "Time not recorded");
   });
 
   await trial.run("the deletion of an empty value is not called the same value", async () => {

@@ -19,6 +19,7 @@ const NOISE = [
   "ObserveResponse.position",
   "OverviewResponse.history_age_ms",
   "WatchResponse.marks",
+  "WhoAmIResponse.marks",
   "SeriesResponse.start_ms",
   "RevisionAtResponse",
   "SlowCall",

@@ -619,6 +619,7 @@ export const WhoAmIResponse = /* @__PURE__ */ schema("WhoAmIResponse", () => ({
   permitted: message(14, () => PermittedKeys),
   marks: optional(string(15)),
   revision: int64(16),
+  log_summary: string(17),
 }));
 export type WhoAmIResponse = Of<typeof WhoAmIResponse>;
 
