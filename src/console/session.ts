@@ -22,6 +22,9 @@ export const who = signal<WhoAmIResponse | undefined>(undefined);
 
 export const mustLogIn = computed(() => who.value?.is_access_control_enabled === true && who.value.user === "");
 
+/** The user whose session is open: "" without authentication, and undefined on the sign-in page. */
+export const sessionUser = computed(() => mustLogIn.value ? undefined : who.value?.user);
+
 /** A value of the enum keelson.v1.ConsoleMode. */
 const READ_ONLY = 2;
 

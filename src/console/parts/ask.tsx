@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { overview } from "../cluster.ts";
+import { sessionUser } from "../session.ts";
 import { Dialog } from "./dialog.tsx";
 import { id } from "./format.ts";
 import { WriteForm, type WriteFormProps } from "./write.tsx";
@@ -20,6 +21,8 @@ export interface Question {
   readonly fields?: ComponentChildren;
   /** Performs the action. If it rejects, the dialog stays open and shows the error. Cancel aborts it. */
   readonly run: WriteFormProps["run"];
+  /** The attempts of the form whose write the dialog confirms. By default, the dialog has its own. */
+  readonly unconfirmed?: WriteFormProps["unconfirmed"];
 }
 
 const asked = signal<Question | undefined>(undefined);
@@ -29,13 +32,15 @@ export function ask(question: Question | undefined): void {
   asked.value = question;
 }
 
+sessionUser.subscribe(() => ask(undefined));
+
 export function AskedQuestion() {
   const question = asked.value;
   return question === undefined ? null : <Form key={question} question={question} />;
 }
 
 function Form({ question }: { readonly question: Question }) {
-  const { title, text, action, confirmation, fields, run } = question;
+  const { title, text, action, confirmation, fields, run, unconfirmed } = question;
   const [typed, setTyped] = useState("");
   const [abort] = useState(() => new AbortController());
   const close = () => asked.value === question && ask(undefined);
@@ -45,6 +50,7 @@ function Form({ question }: { readonly question: Question }) {
       <WriteForm
         class="stack"
         canceled={abort.signal}
+        unconfirmed={unconfirmed}
         run={(...form) => run(...form).then((written) => (close(), written))}
       >
         {text !== undefined && <p class="wrap">{text}</p>}

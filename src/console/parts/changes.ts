@@ -14,7 +14,7 @@ import {
 import { Kept } from "../kept.ts";
 import { etcd } from "../session.ts";
 import { ask } from "./ask.tsx";
-import { writeKeys } from "./attempts/mod.ts";
+import { type KeyChange, writeKeys } from "./attempts/mod.ts";
 import { count, counted } from "./format.ts";
 import { shownKey } from "./names.ts";
 import type { Written } from "./write.tsx";
@@ -35,36 +35,49 @@ export function afterOwnSaves(key: Uint8Array, revision: bigint): bigint {
   return next === undefined ? revision : afterOwnSaves(key, next);
 }
 
+/** A write of one key. An undefined `value` or `before` means that the key does not exist. */
+export interface Saved {
+  readonly key: Uint8Array;
+  readonly revision: bigint;
+  readonly value: Uint8Array | undefined;
+  readonly before: KeyValue | undefined;
+}
+
+/** An unconfirmed attempt with other content has turned out to be made, so the present one was refused. */
+export class SavedEarlierError extends Error {
+  constructor(revision: bigint) {
+    super(`Your earlier attempt was saved after all, as revision ${count(revision)}. This one was not.`);
+  }
+}
+
 /**
  * Writes `value`, or deletes the key if that is undefined, provided that its mod revision is still `revision`. With 0,
- * the key must not exist. The key keeps its lease, unless `ttl` gives it a new one, or 0 none. Resolves to the new
- * revision, or to undefined on a conflict.
+ * the key must not exist. The key keeps its lease, unless `ttl` gives it a new one, or 0 none. Resolves to undefined on
+ * a conflict, and may reject with a SavedEarlierError.
  */
 export async function saveValue(
   key: Uint8Array,
   value: Uint8Array | undefined,
   revision: bigint,
-  ttl?: number,
-): Promise<bigint | undefined> {
+  { ttl, held }: Pick<KeyChange, "ttl" | "held"> = {},
+): Promise<Saved | undefined> {
   const current = revision === 0n ? undefined : { mod_revision: revision };
-  const made = await writeKeys([{ key, current, value, ttl, lease: ttl === 0 ? 0n : undefined }]);
+  const made = await writeKeys([{ key, current, value, ttl, held, lease: ttl === 0 ? 0n : undefined }]);
   if (made === undefined) return undefined;
   const [own] = made.changes;
-  if (revision !== 0n && own.value !== undefined) ownSaves.get(`${revision} ${shownKey(key)}`, () => made.revision);
-  if (isSameValue(own.value, value) && own.ttl === ttl) return made.revision;
-  // An earlier attempt was made, and the user has edited the value since.
-  return await saveValue(key, value, own.value === undefined ? 0n : made.revision, ttl);
+  if (!isSameValue(own.value, value) || own.ttl !== ttl) throw new SavedEarlierError(made.revision);
+  if (revision !== 0n && value !== undefined) ownSaves.get(`${revision} ${shownKey(key)}`, () => made.revision);
+  return { key, revision: made.revision, value, before: made.before[0] };
 }
 
 function isSameValue(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
   return one === undefined || other === undefined ? one === other : equalBytes(one, other);
 }
 
-/** Reports a put at `revision`. Its undo fails if a client has changed the key since. */
-export function savedAs(key: Uint8Array, revision: bigint, text?: string): Written {
+/** Reports a put. Its undo fails if a client has changed the key since. */
+export function savedAs({ key, revision, value, before }: Saved, text?: string): Written {
   const run = async () => {
-    const [before] = await readBefore([key], revision);
-    if (await saveValue(key, before?.value, revision) === undefined) {
+    if (await saveValue(key, before?.value, revision, { held: value }) === undefined) {
       throw new Error("The key has changed again since, so nothing was undone.");
     }
   };
@@ -72,28 +85,32 @@ export function savedAs(key: Uint8Array, revision: bigint, text?: string): Writt
 }
 
 /** Like `saveValue`, but rejects with an Error on a conflict. */
-export async function saveOrFail(...change: Parameters<typeof saveValue>): Promise<bigint> {
-  const revision = await saveValue(...change);
-  if (revision === undefined) throw new Error("Another client has changed this key, so nothing was written.");
-  return revision;
+export async function saveOrFail(...change: Parameters<typeof saveValue>): Promise<Saved> {
+  const saved = await saveValue(...change);
+  if (saved === undefined) throw new Error("Another client has changed this key, so nothing was written.");
+  return saved;
 }
 
 /**
  * Copies or moves a key in one transaction, which fails if the key has changed since `revision` or if `to` exists.
- * Resolves to the new revision.
+ * Resolves to the write of `to`.
  */
 export async function transfer(
   key: Uint8Array,
   revision: bigint,
   to: Uint8Array,
-  { isMove, lease }: { readonly isMove: boolean; readonly lease: bigint },
-): Promise<bigint> {
+  { isMove, lease, held }: { readonly isMove: boolean; readonly lease: bigint; readonly held?: Uint8Array },
+): Promise<Saved> {
   const [kv] = (await call(KV.range, { key })).kvs;
   const made = await writeKeys([
     { key: to, current: undefined, value: kv?.value, lease },
-    { key, current: { mod_revision: revision }, value: undefined, isKept: !isMove },
+    { key, current: { mod_revision: revision }, value: undefined, isKept: !isMove, held },
   ]);
-  if (made !== undefined && made.changes[1].isKept !== isMove) return made.revision;
+  if (made !== undefined) {
+    const [own] = made.changes;
+    if (own.lease !== lease) throw new SavedEarlierError(made.revision);
+    return { key: to, revision: made.revision, value: own.value, before: undefined };
+  }
   const { count } = await call(KV.range, { key: to, count_only: true });
   const cause = count > 0n ? `${shownKey(to)} exists` : `${shownKey(key)} has changed`;
   throw new Error(`The key ${cause}, so nothing was written.`);

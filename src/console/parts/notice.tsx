@@ -2,11 +2,13 @@
 
 import { signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import { Kept } from "../kept.ts";
+import { sessionUser } from "../session.ts";
 import { Icon } from "./icons.tsx";
 
 interface Notice {
   readonly text: string;
+  /** Takes the place of `text` on the sign-in page, so it names nothing. */
+  readonly publicText?: string;
   readonly undo?: { readonly of: string; readonly run: () => void };
 }
 
@@ -17,21 +19,20 @@ const MS_PER_CHARACTER = 60;
 /** The notices, oldest first: at most one with Undo, and then one without. They expire only while the frame shows them. */
 export const notices = signal<readonly Notice[]>([]);
 
-/** The notice with Undo. It never expires, so it must be dropped when another user signs in. */
-const offered = new Kept<Notice>(1, remove);
+// Notices end with their user's session.
+sessionUser.subscribe((user) => {
+  const publicText = user === undefined ? notices.peek().at(-1)?.publicText : undefined;
+  notices.value = publicText === undefined ? [] : [{ text: publicText, publicText }];
+});
 
 function remove(notice: Notice): void {
   notices.value = notices.peek().filter((other) => other !== notice);
 }
 
 /** Shows a notice. Only another notice with Undo replaces one with Undo. */
-export function notify(text: string, undo?: Notice["undo"]): void {
-  const notice = { text, undo };
-  if (undo !== undefined) {
-    offered.clear();
-    offered.get("", () => notice);
-  }
-  notices.value = [...notices.peek().filter((other) => other.undo !== undefined), notice];
+export function notify(text: string, more: Omit<Notice, "text"> = {}): void {
+  const kept = notices.peek().filter(({ undo }) => undo !== undefined && more.undo === undefined);
+  notices.value = [...kept, { text, ...more }];
 }
 
 /** Removes all notices. */

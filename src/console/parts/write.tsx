@@ -4,18 +4,20 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { EtcdError } from "../../client/mod.ts";
 import { RollbackError } from "../../client/rollback/mod.ts";
-import { explain, writeCount } from "../session.ts";
+import { explain, isOutage, sessionUser, writeCount } from "../session.ts";
 import { followedBy } from "./format.ts";
 import { dismissNotice, notify } from "./notice.tsx";
 import { Problem } from "./screen.tsx";
-import { beginWrite, confirmHistory, isWriteOutdated, mayBeWritten } from "./writer.ts";
+import { beginWrite, confirmHistory, isWriteOutdated, mayBeWritten, type Unconfirmed } from "./writer.ts";
 
 export interface Written {
   /** Says what the store now holds. */
   readonly text: string;
+  /** Whether `text` may be shown after the session has ended. */
+  readonly isPublic?: boolean;
   /**
    * Reverses the write. `of` names what it changes, because the notice outlives the screen that shows it. `run` is
-   * called again after a failed request. `advice` is shown if it fails, and names another way.
+   * called again after a failure that may pass. `advice` is shown if it fails, and names another way.
    */
   readonly undo?: { readonly of: string; readonly run: () => Promise<unknown>; readonly advice?: string };
 }
@@ -56,27 +58,38 @@ for (const type of ["beforeinput", "input"]) document.addEventListener(type, () 
 // A write of several requests would stop halfway if the page closed.
 addEventListener("beforeunload", (event) => isWriting && event.preventDefault());
 
+export interface WriteOptions {
+  /** Gets an error and its text. By default, and once the write is canceled or its session has ended, a notice does. */
+  readonly onProblem?: (text: string, error: unknown) => void;
+  readonly canceled?: AbortSignal;
+  /** The earlier attempts of the same form. */
+  readonly unconfirmed?: Unconfirmed;
+}
+
 /**
  * Runs a write. Call it only for a pressed button or a submitted form. `run` resolves to nothing if it has left the
- * store alone, for example to ask for a confirmation, and sends its requests as writer.ts provides. `onProblem` gets an
- * error and its text, unless `canceled` has ended the write, which the notice reports.
+ * store alone, for example to ask for a confirmation, and sends its requests as writer.ts provides.
  */
-export async function write(
-  run: () => Promise<Written | void>,
-  onProblem: (text: string, error: unknown) => void = (text) => notify(text),
-  canceled: AbortSignal = new AbortController().signal,
-) {
+export async function write(run: () => Promise<Written | void>, options: WriteOptions = {}) {
+  const { onProblem, canceled = new AbortController().signal, unconfirmed = new Map() } = options;
   if (isRepeated) return;
   if (isWriting) return notify("The previous change is still being written.");
   isWriting = true;
-  beginWrite(canceled);
+  beginWrite(canceled, unconfirmed);
+  const user = sessionUser.value;
   try {
-    const { text, undo } = await run() ?? {};
-    if (text !== undefined) offer(text, undo);
+    const { text, isPublic, undo } = await run() ?? {};
+    if (text === undefined) return;
+    const publicText = isPublic ? text : "The last change was made.";
+    if (sessionUser.value !== user) notify(publicText, { publicText });
+    else notify(text, { publicText, undo: offer(undo, new Map()) });
   } catch (error) {
     const doubt = mayBeWritten(error) ? "The change may still have been made." : undefined;
-    if (canceled.aborted) notify(followedBy("Canceled.", doubt));
-    else onProblem(followedBy(explain(error), doubt), error);
+    const publicText = followedBy("The last change has failed.", doubt);
+    const problem = followedBy(canceled.aborted ? "Canceled." : explain(error), doubt);
+    if (sessionUser.value !== user) notify(publicText, { publicText });
+    else if (canceled.aborted || onProblem === undefined) notify(problem, { publicText });
+    else onProblem(problem, error);
   } finally {
     isWriting = false;
     gestureMs = performance.now();
@@ -84,24 +97,35 @@ export async function write(
   }
 }
 
-function offer(text: string, undo: Written["undo"]): void {
-  notify(text, undo && !isWriteOutdated() ? { of: undo.of, run: () => takeBack(undo) } : undefined);
+function offer(undo: Written["undo"], unconfirmed: Unconfirmed) {
+  return undo && !isWriteOutdated() ? { of: undo.of, run: () => takeBack(undo, unconfirmed) } : undefined;
 }
 
-/** Undo is offered again after a failed request. Any other error is the final result of the undo itself. */
-function takeBack(undo: NonNullable<Written["undo"]>): void {
+function takeBack(undo: NonNullable<Written["undo"]>, unconfirmed: Unconfirmed): void {
   const { of, run, advice } = undo;
+  const onProblem = (problem: string, error: unknown) => {
+    const isFailedRequest = error instanceof EtcdError || error instanceof RollbackError;
+    const text = followedBy(`${of}: ${problem}`, isFailedRequest ? advice : undefined);
+    notify(text, { undo: mayPass(error) ? offer(undo, unconfirmed) : undefined });
+  };
   void write(async () => {
     dismissNotice();
     notify(`Undoing the change to ${of}`);
     await confirmHistory();
     await run();
     return { text: `Undid the change to ${of}` };
-  }, (problem, error) => {
-    if (error instanceof EtcdError || error instanceof RollbackError) {
-      offer(followedBy(`${of}: ${problem}`, advice), undo);
-    } else notify(`${of}: ${problem}`);
-  });
+  }, { onProblem, unconfirmed });
+}
+
+/** Whether a repetition may end otherwise: after an outage, an unknown outcome, or an exceeded quota. */
+function mayPass(error: unknown): boolean {
+  return isOutage(error) || mayBeWritten(error) ||
+    (error instanceof EtcdError && error.status === "RESOURCE_EXHAUSTED");
+}
+
+/** Holds the unconfirmed attempts of a form for as long as it is shown. */
+export function useUnconfirmed(): Unconfirmed {
+  return useState<Unconfirmed>(() => new Map())[0];
 }
 
 /** Holds the problem that a form shows. Once the form is gone, a problem goes to the notice instead. */
@@ -112,16 +136,16 @@ export function useProblem(): [string, (text: string) => void] {
   return [problem, (text) => isShown.current || text === "" ? setProblem(text) : notify(text)];
 }
 
-export interface WriteFormProps {
+export interface WriteFormProps extends Omit<WriteOptions, "onProblem"> {
   readonly class: string;
   /** Performs the write. `field` returns the text of a field, or "" for a missing or unchecked one. */
   readonly run: (field: (name: string) => string, form: HTMLFormElement) => Promise<Written | void>;
-  readonly canceled?: AbortSignal;
   readonly children: ComponentChildren;
 }
 
 /** A form that writes when it is submitted, and shows the error if that fails. */
-export function WriteForm({ class: className, run, canceled, children }: WriteFormProps) {
+export function WriteForm({ class: className, run, canceled, unconfirmed, children }: WriteFormProps) {
+  const own = useUnconfirmed();
   const [problem, setProblem] = useProblem();
   const [isBusy, setBusy] = useState(false);
   const submit = (event: SubmitEvent) => {
@@ -133,7 +157,7 @@ export function WriteForm({ class: className, run, canceled, children }: WriteFo
       setBusy(true);
       return run((name) => String(fields.get(name) ?? ""), form).finally(() => setBusy(false));
     };
-    void write(start, setProblem, canceled);
+    void write(start, { onProblem: setProblem, canceled, unconfirmed: unconfirmed ?? own });
   };
   return (
     <>

@@ -7,11 +7,10 @@ import { latin1 } from "../../base/bytes.ts";
 import type { Init, Method } from "../../client/messages/mod.ts";
 import { EtcdError, isOutcomeUnknown } from "../../client/mod.ts";
 import type { Cluster } from "../../client/rollback/mod.ts";
-import { Kept } from "../kept.ts";
 import { checkReplacement, replacementCount } from "../replacement.ts";
 import { etcd, learnWho } from "../session.ts";
 
-/** The number of writes whose unconfirmed attempts are remembered, and of such attempts for each. */
+/** The most unconfirmed attempts that are remembered for one write. */
 const UNCONFIRMED_MAX = 8;
 
 /**
@@ -27,17 +26,23 @@ export interface Attempt<Result> {
   find(): Promise<Finding<Result>>;
 }
 
-/** The attempts whose outcome is unknown, by the name of their write. */
-const unconfirmed = new Kept<Attempt<unknown>[]>(UNCONFIRMED_MAX);
+/**
+ * The attempts whose outcome is unknown, by the name of their write. They belong to one form, dialog or Undo, and end
+ * with it.
+ */
+export type Unconfirmed = Map<string, Attempt<unknown>[]>;
+
 /** The errors of writes that may have been made, or may still be. */
 const doubted = new WeakSet<object>();
 
 let canceled: AbortSignal;
+let unconfirmed: Unconfirmed;
 let replacementCountAtBegin = 0;
 
 /** Begins a write that `signal` cancels. The page runs one write at a time. */
-export function beginWrite(signal: AbortSignal): void {
+export function beginWrite(signal: AbortSignal, earlier: Unconfirmed): void {
   canceled = signal;
+  unconfirmed = earlier;
   replacementCountAtBegin = replacementCount.value;
 }
 
@@ -70,7 +75,7 @@ export function call<Request, Response>(method: Method<Request, Response>, reque
  */
 export async function settle<Result>(name: string, attempt: Attempt<Result>): Promise<Result | undefined> {
   await confirmHistory();
-  const earlier = (unconfirmed.find(name)?.splice(0) ?? []) as Attempt<Result>[];
+  const earlier = (unconfirmed.get(name)?.splice(0) ?? []) as Attempt<Result>[];
   let failure: unknown;
   try {
     const result = await attempt.send();
@@ -95,7 +100,7 @@ export async function settle<Result>(name: string, attempt: Attempt<Result>): Pr
     // A request that was answered is no longer on its way.
     if (finding === "pending" && (each !== attempt || isLost || doubt !== undefined)) open.push(each);
   }
-  if (open.length > 0 && !isWriteOutdated()) unconfirmed.get(name, () => []).push(...open.slice(-UNCONFIRMED_MAX));
+  if (open.length > 0 && !isWriteOutdated()) unconfirmed.set(name, open.slice(-UNCONFIRMED_MAX));
   // A failed condition also fails the earlier attempts that are on their way.
   if (doubt !== undefined || (failure !== undefined && open.length > 0)) {
     const error = failure ?? doubt;

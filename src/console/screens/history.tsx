@@ -220,7 +220,7 @@ function ChangeView({ name, known: { changes, compactRevision }, chosen, other }
     if (now.is_delete && kv!.lease !== 0n) return await restore([kv!]);
     const saved = await saveOrFail(kv!.key, kv!.value, now.is_delete ? 0n : now.kv!.mod_revision);
     go("history", { key: name });
-    return savedAs(kv!.key, saved, `Restored ${name} from revision ${revision}, as revision ${count(saved)}.`);
+    return savedAs(saved, `Restored ${name} from revision ${revision}, as revision ${count(saved.revision)}.`);
   };
   return (
     <>

@@ -8,6 +8,7 @@ import { explain, logIn, sessionProblem, who } from "../session.ts";
 export function SignIn() {
   const [problem, setProblem] = useState("");
   const [isRunning, setRunning] = useState(false);
+  const notice = notices.value.at(-1)?.publicText;
   const submit = async (event: SubmitEvent) => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
@@ -24,7 +25,7 @@ export function SignIn() {
     <main class="gate">
       <Mark size={32} />
       <h1>Sign in to {who.value?.member_name || location.host}</h1>
-      {notices.value.length > 0 && <p class="wrap" role="status">{notices.value.at(-1)!.text}</p>}
+      {notice !== undefined && <p class="wrap" role="status">{notice}</p>}
       <form class="stack" onSubmit={submit}>
         <Field label="User" name="name" autocomplete="username" required ref={takeFocus} />
         <Field label="Password" name="password" type="password" autocomplete="current-password" required />

@@ -126,8 +126,9 @@ export async function isTrue(notice: string, etcd: Client, before: readonly stri
     [/^(\S+) does not have the role (\S+)\./, (user, role) => !has(`${user} has ${role}`)],
     [/^The role (\S+ can .*)\./, has],
     [
-      /^The role (\S+) no longer has the permission for (.*)\./,
-      (role, range) => !starting(`${role} can`).some((fact) => fact.endsWith(range)),
+      /^The role (\S+) no longer has the permission to (.*)\./,
+      (role, permission) =>
+        starting(`${role} can ${permission}`, before).length > 0 && !has(`${role} can ${permission}`),
     ],
     [
       /^(\S+) has a new password/,

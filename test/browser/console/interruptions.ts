@@ -37,29 +37,33 @@ export async function interruptions(trial: Trial): Promise<void> {
     check(await index() === before, "the Raft log has grown");
   });
 
-  await trial.run("a change that ends logins by JWT leads to the sign-in form, and offers no Undo", async () => {
+  await trial.run("a change that ends logins by JWT leads to the sign-in form, which names nothing", async () => {
     await askToDeleteRole(url, "alice");
     await button("Delete the role").click();
     for (const tab of [page, tenant]) await tab.getByRole("button", { name: "Sign in" }).waitFor();
-    await sees(page, "Deleted the role alice.");
+    await sees(page, "The last change was made.");
+    check(await page.getByText("alice").count() === 0, "the role is named");
     for (const label of ["User", "Password"]) await typeInto(page.getByLabel(label), "root");
     await button("Sign in").click();
-    await button("Dismiss").waitFor();
-    check(await button("Undo").count() === 0, "Undo is offered");
+    await button("Sign out").waitFor();
+    check(await button("Dismiss").count() === 0, "a notice has outlived its session");
   });
 
-  await trial.run("Undo is not offered to the next user after a login has ended", async () => {
+  await trial.run("no notice or dialog reaches the next user after a login has ended", async () => {
     await etcd.put("private", "");
     await page.goto(`${url}/console/#/keys?key=private`);
     await button("Delete").click();
     await button("Delete the key").click();
     await button("Undo").waitFor();
+    await page.goto(`${url}/console/#/access?user=alice`);
+    await button("Delete the user").click();
     await page.context().clearCookies();
-    await page.getByRole("link", { name: "History" }).first().click();
+    await button("Sign in").waitFor();
+    check(await page.getByText("private").count() === 0, "the sign-in page names the key");
     for (const label of ["User", "Password"]) await typeInto(page.getByLabel(label, { exact: true }), "alice");
     await button("Sign in").click();
     await button("Sign out").waitFor();
-    check(await button("Undo").count() === 0, "Undo is offered");
+    check(await page.locator(".notice button, dialog").count() === 0, "a notice or a dialog is left");
   });
 
   await trial.run("a change that is canceled without a quorum is not made when the quorum returns", async () => {

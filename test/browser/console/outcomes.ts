@@ -124,6 +124,96 @@ export async function outcomes(trial: Trial): Promise<void> {
     await holds("leased", undefined);
   });
 
+  await trial.run("a save after an unconfirmed one with another value is a conflict with that", async () => {
+    await edit("edited");
+    const deliver = await holdRequest();
+    await press("Save");
+    await sees(page, DOUBT);
+    await deliver();
+    await typeInto(page.locator(".cm-content"), "second");
+    await press("Save");
+    await sees(page, "Your earlier attempt was saved after all");
+    await sees(page, "Your value, which Save writes");
+    await holds("edited", "mine");
+    await press("Save");
+    await sees(page, "Saved as revision");
+    await holds("edited", "second");
+  });
+
+  await trial.run("an unconfirmed creation lets neither its own form nor a later one overwrite the key", async () => {
+    const create = async (key: string, value: string) => {
+      await typeInto(page.getByLabel("Name"), key);
+      await typeInto(page.locator(".cm-content"), value);
+      await press("Save");
+    };
+    await open("keys?new=1");
+    for (const key of ["same", "later"]) {
+      const deliver = await holdRequest();
+      await create(key, "first");
+      await sees(page, DOUBT);
+      await deliver();
+    }
+    await create("same", "other");
+    await sees(page, "Your earlier attempt was saved after all");
+    await press("Cancel");
+    await press("Discard");
+    await page.goto(`${url}/console/#/keys?new=1`);
+    await create("later", "other");
+    await sees(page, "This key already exists.");
+    for (const key of ["same", "later"]) await holds(key, "first");
+    await press("Cancel");
+    await press("Discard");
+  });
+
+  await trial.run("Undo is offered again after an unknown outcome, and finds its first attempt", async () => {
+    await edit("again");
+    await press("Save");
+    await sees(page, "Saved as revision");
+    const deliver = await holdRequest();
+    await press("Undo");
+    await sees(page, DOUBT);
+    await deliver();
+    await undo();
+    await holds("again", "old");
+  });
+
+  await trial.run("after a compaction, Undo restores a key, and is not offered again for a folder", async () => {
+    const compact = async () => etcd.call(KV.compact, { revision: BigInt(await etcd.put("tick", "")) });
+    await etcd.put("gone/a", "value");
+    await open("keys?key=gone/a");
+    await press("Delete");
+    await press("Delete the key");
+    await sees(page, "Deleted gone/a");
+    await compact();
+    await undo();
+    await holds("gone/a", "value");
+    await open("keys?folder=gone/");
+    await press("Delete folder");
+    await press("Delete 1 key");
+    await sees(page, "Deleted 1 key");
+    await compact();
+    await press("Undo");
+    await sees(page, "has been compacted");
+    check(await page.getByRole("button", { name: "Undo" }).count() === 0, "Undo is offered again");
+  });
+
+  await trial.run("Undo leaves a key alone that has the saved revision but another value", async () => {
+    await edit("reused");
+    await press("Save");
+    await sees(page, "Saved as revision");
+    // The responses are those of a member that has reused the revision for another value.
+    await page.route(/KV\/Range$/, async (route) => {
+      const response = await route.fetch();
+      const body = await response.body();
+      if (body.includes("mine")) body.write("else", body.indexOf("mine"));
+      await route.fulfill({ response, body });
+    });
+    await press("Undo");
+    await sees(page, "nothing was undone");
+    await page.unrouteAll({ behavior: "wait" });
+    await holds("reused", "mine");
+  });
+
   const writes = [{
     name: "a deletion",
     place: "keys?key=NAME/a",

@@ -74,7 +74,7 @@ export const SCREENS: readonly ScreenCase[] = [
       await etcd.put("app/config/limits", '{"theirs":1}');
       await button(page, "Save").click();
       await sees(/^Another client saved this key/);
-      await sees("Their value, as stored now");
+      await sees("The value as stored now");
       await look("keys-conflict");
       check((await etcd.get("app/config/limits"))!.text() === '{"theirs":1}', "the other's value is lost");
       await button(page, "Save").click();

@@ -141,22 +141,6 @@ export async function slips(trial: Trial): Promise<void> {
     await page.getByText("did not respond in time").waitFor({ state: "detached" });
   });
 
-  await trial.run("Undo of a deleted role continues after a failed request", async () => {
-    await etcd.call(Auth.userAdd, { name: "ann", options: { no_password: true } });
-    await etcd.call(Auth.userGrantRole, { user: "ann", role: "team" });
-    await open("access?role=team");
-    await press("Delete the role");
-    await page.getByRole("dialog").getByRole("button", { name: "Delete the role" }).click();
-    await sees(page, "Deleted the role team.");
-    await page.route(/UserGrantRole$/, (route) => route.abort(), { times: 1 });
-    await press("Undo");
-    await sees(page, /^the role team: .*\. The change may still have been made\.$/);
-    await pause(page);
-    await press("Undo");
-    await sees(page, "Undid the change to the role team");
-    check((await etcd.call(Auth.userGet, { name: "ann" })).roles.includes("team"), "the user lacks the role");
-  });
-
   await trial.run("Undo of a deleted folder names its revision, outlasts a quota, and guards the page", async () => {
     const isGuarded = () => page.evaluate(() => !dispatchEvent(new Event("beforeunload", { cancelable: true })));
     await etcd.call(Namespaces.create, { name: text.encode("one"), prefix: text.encode("one/"), limits: { keys: 1n } });

@@ -1,7 +1,7 @@
-import { Auth } from "../../../src/client/messages/mod.ts";
+import { Auth, Namespaces } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { typeInto } from "./person.ts";
-import { check, sees, type Trial } from "./trial.ts";
+import { check, pause, sees, type Trial } from "./trial.ts";
 
 /** The writes that need a confirmation, a warning or a refusal. */
 export async function writes(trial: Trial): Promise<void> {
@@ -56,6 +56,43 @@ export async function writes(trial: Trial): Promise<void> {
     await typeInto(page.getByLabel(/^Prefix/), "/acme");
     await press("Create");
     await sees(page, "so it also matches /acme2/key. That key now belongs to this namespace.");
+  });
+
+  await trial.run("changes of users, roles and namespaces offer no Undo, and say what was there", async () => {
+    const reports = async (action: string, text: string) => {
+      await pause(page);
+      await press(action);
+      await sees(page, text);
+      check(await page.getByRole("button", { name: "Undo" }).count() === 0, `Undo is offered after: ${text}`);
+    };
+    await open("access?view=roles&new=1");
+    await typeInto(page.getByLabel("Name"), "ops");
+    await reports("Create the role", "Created the role ops.");
+    for (const [kind, key, text] of [["0", "a/", "can read"], ["2", "a/", "This replaces"], ["1", "b/", "can write"]]) {
+      await page.getByLabel("Permission type").selectOption(kind);
+      await typeInto(page.getByLabel("Key", { exact: true }), key);
+      await reports("Grant", text);
+    }
+    await reports("Revoke: keys that begin with b/", "no longer has the permission to write keys that begin with b/.");
+    await open("access?new=1");
+    await typeInto(page.getByLabel("Name"), "svc");
+    await typeInto(page.getByLabel("Password"), "secret");
+    await reports("Create the user", "Created the user svc.");
+    await page.getByLabel("Grant a role").selectOption("ops");
+    await reports("Grant", "svc has the role ops.");
+    await etcd.call(Auth.userGrantRole, { user: "ann", role: "ops" });
+    await press("Delete the user");
+    await reports("Delete the user", "Deleted the user svc. Its roles: ops.");
+    await open("access?role=ops");
+    await press("Delete the role");
+    await reports("Delete the role", "Its permissions: read and write keys that begin with a/. Its users: ann.");
+    await open("namespaces?name=acme");
+    await press("Edit limits");
+    await etcd.call(Namespaces.update, { name: new TextEncoder().encode("acme"), keys: 1000n });
+    await typeInto(page.getByLabel("Keys", { exact: true }), "2000");
+    await reports("Save", "Now: keys 2,000. Before: keys 1,000.");
+    await press("Delete namespace");
+    await reports("Delete the namespace", "Its prefix: /acme. Its limits: keys 2,000.");
   });
 
   await trial.run("a rename overwrites nothing, and keeps the lease", async () => {

@@ -1,5 +1,5 @@
 import { equalBytes, latin1 } from "../../../base/bytes.ts";
-import { type Change, Inspect, KV, Lease } from "../../../client/messages/mod.ts";
+import { type Change, Inspect, type KeyValue, KV, Lease } from "../../../client/messages/mod.ts";
 import { ANY_LEASE, conditionalWrite, type KeyWrite } from "../../../client/mod.ts";
 import { call, type Finding, settle } from "../writer.ts";
 
@@ -8,19 +8,28 @@ export interface KeyChange extends KeyWrite {
   readonly ttl?: number;
   /** If set, the key is only compared. */
   readonly isKept?: boolean;
+  /** The value that the key must hold. A member whose disk was reverted may have reused the key's revision. */
+  readonly held?: Uint8Array;
 }
 
 export interface Made {
   readonly revision: bigint;
   /** What was written. That may be an earlier attempt, which expected the same revisions but had other values. */
   readonly changes: readonly KeyChange[];
+  /** The keys as they were before. */
+  readonly before: readonly (KeyValue | undefined)[];
 }
 
 /** Changes keys in one transaction if none of them has changed. Resolves to undefined on a conflict. */
 export async function writeKeys(changes: readonly KeyChange[]): Promise<Made | undefined> {
   const expected = changes.map(({ current }) => current?.mod_revision ?? 0n);
-  const states = await Promise.all(changes.map(({ key }) => call(KV.range, { key, keys_only: true })));
-  const isPossible = states.every(({ kvs }, index) => (kvs[0]?.mod_revision ?? 0n) === expected[index]);
+  const states = await Promise.all(changes.map(({ key }) => call(KV.range, { key })));
+  const before = states.map(({ kvs }) => kvs.at(0));
+  // Values are compared here, because a transaction with two of them could exceed --max-request-bytes.
+  const isPossible = changes.every(({ held }, index) =>
+    (before[index]?.mod_revision ?? 0n) === expected[index] &&
+    (held === undefined || equalBytes(held, before[index]!.value))
+  );
   const since = states.map(({ header }) => header!.revision).reduce((a, b) => a < b ? a : b);
   const writes = isPossible ? await Promise.all(changes.map(withLease)) : [];
   return await settle<Made>(JSON.stringify(changes.map(({ key }, index) => [latin1(key), `${expected[index]}`])), {
@@ -29,11 +38,11 @@ export async function writeKeys(changes: readonly KeyChange[]): Promise<Made | u
       const { compare, success } = conditionalWrite(writes, ANY_LEASE);
       const request = { compare, success: success.filter((_, index) => !changes[index].isKept) };
       const { succeeded, header } = await call(KV.txn, request);
-      return succeeded ? { revision: header!.revision, changes } : undefined;
+      return succeeded ? { revision: header!.revision, changes, before } : undefined;
     },
     async find() {
       const found = isPossible ? await findWrites(writes.filter(({ isKept }) => !isKept), since) : "refused";
-      return typeof found === "string" ? found : { made: { revision: found.made, changes } };
+      return typeof found === "string" ? found : { made: { revision: found.made, changes, before } };
     },
   });
 }

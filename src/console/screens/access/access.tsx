@@ -125,7 +125,7 @@ function askToDisable(): void {
     run: async () => {
       await writer.call(Auth.disable, {});
       await relearnWho();
-      return { text: "Authentication is disabled." };
+      return { text: "Authentication is disabled.", isPublic: true };
     },
   });
 }

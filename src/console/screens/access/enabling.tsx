@@ -54,7 +54,7 @@ async function enable(password: string): Promise<Written> {
   } catch (error) {
     // `keelson console` refuses every login, and its message says how to continue.
     await relearnWho();
-    return { text: `Authentication is enabled, but signing in as root failed. ${explain(error)}` };
+    return { text: `Authentication is enabled, but signing in as root failed. ${explain(error)}`, isPublic: true };
   }
-  return { text: "Authentication is enabled, and you are signed in as root." };
+  return { text: "Authentication is enabled, and you are signed in as root.", isPublic: true };
 }

@@ -1,39 +1,44 @@
-/** Grants and revocations of roles and permissions. Each reads the state before it, which its undo restores. */
+/** Grants and revocations of roles and permissions. Each notice says enough to reverse the change by hand. */
 
 import { equalBytes } from "../../../base/bytes.ts";
 import { Auth, type Permission } from "../../../client/messages/mod.ts";
+import { count } from "../../parts/format.ts";
 import type { Written } from "../../parts/write.tsx";
 import { readSignal, writer } from "../../parts/writer.ts";
 import { etcd } from "../../session.ts";
-import { KINDS, rangeText } from "./permissions.ts";
+import { KINDS, permissionText } from "./permissions.ts";
 import { readRole } from "./read.ts";
 
+const LISTED_MAX = 20;
+
 export async function changeRole(user: string, role: string, change: "grant" | "revoke"): Promise<Written> {
-  const set = (isHeld: boolean) =>
-    isHeld ? writer.call(Auth.userGrantRole, { user, role }) : writer.call(Auth.userRevokeRole, { name: user, role });
   const { roles } = await etcd.call(Auth.userGet, { name: user }, { signal: readSignal() });
   const isHeld = change === "grant";
-  const wasHeld = roles.includes(role);
   const text = `${user} ${isHeld ? "has" : "does not have"} the role ${role}.`;
-  if (isHeld === wasHeld) return { text };
-  await set(isHeld);
-  return { text, undo: { of: `the user ${user}`, run: () => set(wasHeld) } };
+  if (isHeld === roles.includes(role)) return { text: `${text} Nothing was changed.` };
+  if (isHeld) await writer.call(Auth.userGrantRole, { user, role });
+  else await writer.call(Auth.userRevokeRole, { name: user, role });
+  return { text };
 }
 
 export async function changePermission(role: string, perm: Permission, change: "grant" | "revoke"): Promise<Written> {
   const { key, range_end } = perm;
-  const grant = (perm: Permission) => writer.call(Auth.roleGrantPermission, { name: role, perm });
-  const revoke = () => writer.call(Auth.roleRevokePermission, { role, key, range_end });
   // A grant replaces the permission for the same range.
   const before = (await readRole(role, readSignal())).permissions
     .find((old) => equalBytes(old.key, key) && equalBytes(old.range_end, range_end));
-  await (change === "grant" ? grant(perm) : revoke());
-  const held = change === "grant" ? `can ${KINDS[perm.permType].toLowerCase()}` : "no longer has the permission for";
-  const run = () => before === undefined ? revoke() : grant(before);
+  if (change === "revoke") {
+    await writer.call(Auth.roleRevokePermission, { role, key, range_end });
+    return { text: `The role ${role} no longer has the permission to ${permissionText(before ?? perm)}.` };
+  }
+  await writer.call(Auth.roleGrantPermission, { name: role, perm });
   const replaced = before === undefined || before.permType === perm.permType
     ? ""
     : ` This replaces its permission to ${KINDS[before.permType].toLowerCase()}.`;
-  // A repeated grant has changed nothing, so its undo could not either.
-  const undo = change === "grant" && before?.permType === perm.permType ? undefined : { of: `the role ${role}`, run };
-  return { text: `The role ${role} ${held} ${rangeText(perm)}.${replaced}`, undo };
+  return { text: `The role ${role} can ${permissionText(perm)}.${replaced}` };
+}
+
+/** Lists what a deleted user or role had. A long list is cut, and says so. */
+export function listText(items: readonly string[]): string {
+  const rest = items.length > LISTED_MAX ? `; and ${count(items.length - LISTED_MAX)} more` : "";
+  return items.length === 0 ? "none" : items.slice(0, LISTED_MAX).join("; ") + rest;
 }

@@ -20,6 +20,11 @@ export function rangeText({ key, range_end: end }: Permission): string {
   return `keys from ${isFirst ? "the first" : shownKey(key)} ${isFromKey(end) ? "on" : `to before ${shownKey(end)}`}`;
 }
 
+/** Describes a permission, as in "read and write all keys". */
+export function permissionText(permission: Permission): string {
+  return `${KINDS[permission.permType].toLowerCase()} ${rangeText(permission)}`;
+}
+
 export function covers({ key, range_end: end }: Permission, asked: Uint8Array): boolean {
   if (end.length === 0) return equalBytes(key, asked);
   return compareBytes(key, asked) <= 0 && (isFromKey(end) || compareBytes(asked, end) < 0);

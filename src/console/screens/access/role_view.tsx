@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { Auth, type ListedUser } from "../../../client/messages/mod.ts";
-import { type EtcdError, prefixRange } from "../../../client/mod.ts";
+import { prefixRange } from "../../../client/mod.ts";
 import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
@@ -9,12 +9,12 @@ import { count, counted } from "../../parts/format.ts";
 import { Field, Problem } from "../../parts/screen.tsx";
 import { type Loaded, useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm, type Written } from "../../parts/write.tsx";
-import { mayBeWritten, readSignal, relearnWho, writer } from "../../parts/writer.ts";
+import { readSignal, writer } from "../../parts/writer.ts";
 import { go, href } from "../../route.ts";
-import { etcd, mustLogIn, who } from "../../session.ts";
-import { changePermission } from "./grants.ts";
+import { etcd, who } from "../../session.ts";
+import { changePermission, listText } from "./grants.ts";
 import { createNamed } from "./new_name.ts";
-import { KINDS, rangeText, ROOT } from "./permissions.ts";
+import { KINDS, permissionText, rangeText, ROOT } from "./permissions.ts";
 import { listUsers, readRole } from "./read.ts";
 
 /** The most users that are listed for a role. */
@@ -32,7 +32,7 @@ export function RoleView({ name, mayChange }: RoleViewProps) {
   const remove = () =>
     ask({
       title: `Delete the role ${name}?`,
-      text: "Its users lose its permissions immediately.",
+      text: "Its users lose its permissions immediately. This cannot be undone.",
       action: "Delete the role",
       run: () => deleteRole(name),
     });
@@ -86,21 +86,8 @@ async function deleteRole(name: string): Promise<Written> {
   ]);
   await writer.call(Auth.roleDelete, { role: name });
   go("access", { view: "roles" });
-  // A repeated undo accepts the role only if an earlier attempt may have added it. The grants are idempotent.
-  let mayBeAdded = false;
-  const run = async () => {
-    await writer.call(Auth.roleAdd, { name }).catch((error: EtcdError) => {
-      mayBeAdded ||= mayBeWritten(error);
-      if (!mayBeAdded || error.reason !== "ROLE_NAME_ALREADY_EXISTS") throw error;
-    });
-    mayBeAdded = true;
-    for (const perm of permissions) await writer.call(Auth.roleGrantPermission, { name, perm });
-    for (const user of users) await writer.call(Auth.userGrantRole, { user: user.name, role: name });
-  };
-  // Each change of a role ends a login by JWT, so the undo could never get past its first step.
-  await relearnWho();
-  const undo = mustLogIn.value ? undefined : { of: `the role ${name}`, run };
-  return { text: `Deleted the role ${name}.`, undo };
+  const had = `Its permissions: ${listText(permissions.map(permissionText))}.`;
+  return { text: `Deleted the role ${name}. ${had} Its users: ${listText(users.map((user) => user.name))}.` };
 }
 
 function Users({ value: users, problem }: Loaded<readonly ListedUser[] | undefined>) {
@@ -135,7 +122,7 @@ function Grant({ role }: { readonly role: string }) {
       : isPrefix && (await PrefixCheck.in(etcd, key, { coversFutureKeys: true })).doubt(false);
     if (!doubt) return await run();
     return ask({
-      title: `Let ${role} ${KINDS[permType].toLowerCase()} ${rangeText(perm)}?`,
+      title: `Let ${role} ${permissionText(perm)}?`,
       text: doubt,
       action: "Grant",
       run,
@@ -172,11 +159,9 @@ function Grant({ role }: { readonly role: string }) {
 export function NewRole() {
   const create = async (field: (name: string) => string) => {
     const name = field("name");
-    const of = `the role ${withVisibleBlanks(name)}`;
     await writer.call(Auth.roleAdd, { name });
     go("access", { role: name });
-    const run = () => writer.call(Auth.roleDelete, { role: name }).then(() => go("access", { view: "roles" }));
-    return { text: `Created ${of}.`, undo: { of, run } };
+    return { text: `Created the role ${withVisibleBlanks(name)}.` };
   };
   return (
     <WriteForm class="stack narrow" run={(field) => createNamed(field("name"), () => create(field))}>

@@ -6,10 +6,10 @@ import { keyBytes, withVisibleBlanks } from "../../../base/text/key_text.ts";
 import { Field, PasswordOwner, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm } from "../../parts/write.tsx";
-import { readSignal, writer } from "../../parts/writer.ts";
+import { call, readSignal, writer } from "../../parts/writer.ts";
 import { go, href } from "../../route.ts";
 import { refreshWho, who } from "../../session.ts";
-import { changeRole } from "./grants.ts";
+import { changeRole, listText } from "./grants.ts";
 import { newPassword } from "./new_password.ts";
 import { createNamed } from "./new_name.ts";
 import { KINDS, rangeText, rolesThatAllow, ROOT, type User } from "./permissions.ts";
@@ -40,9 +40,9 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
       text: "You will no longer be able to change users and roles, so you cannot undo this.",
       action: "Revoke my role root",
       run: async () => {
-        const { text } = await run();
+        const written = await run();
         await refreshWho();
-        return { text };
+        return written;
       },
     });
   };
@@ -53,9 +53,10 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
         "Clients that authenticate as this user will be rejected immediately. You can create it again with a new password.",
       action: "Delete the user",
       run: async () => {
+        const { roles } = await call(Auth.userGet, { name });
         await writer.call(Auth.userDelete, { name });
         go("access");
-        return { text: `Deleted the user ${name}.` };
+        return { text: `Deleted the user ${name}. Its roles: ${listText(roles)}.` };
       },
     });
   const others = allRoles.filter((role) => !user?.roles.some((own) => own.name === role));
@@ -186,11 +187,9 @@ function PasswordForm({ name }: { readonly name: string }) {
 export function NewUser() {
   const create = async (field: (name: string) => string) => {
     const name = field("name");
-    const of = `the user ${withVisibleBlanks(name)}`;
     await writer.call(Auth.userAdd, { name, password: newPassword(field), options: { no_password: false } });
     go("access", { user: name });
-    const run = () => writer.call(Auth.userDelete, { name }).then(() => go("access"));
-    return { text: `Created ${of}.`, undo: { of, run } };
+    return { text: `Created the user ${withVisibleBlanks(name)}.` };
   };
   return (
     <WriteForm class="stack narrow" run={(field) => createNamed(field("name"), () => create(field))}>

@@ -3,7 +3,7 @@ import { utf8 } from "../../../base/bytes.ts";
 import { parseTtl } from "../../../base/text/duration.ts";
 import { Inspect, type KeyValue, KV } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
-import { afterOwnSaves, savedAs, saveValue } from "../../parts/changes.ts";
+import { afterOwnSaves, savedAs, SavedEarlierError, saveValue } from "../../parts/changes.ts";
 import { type Format, formatsOf, SHOWN_SIZE_MAX, shownAs } from "../../../client/inspect/mod.ts";
 import { type Draft, dropDraft, findDraft, isTooLargeToStore, keepDraft, REPLACED_REVISION } from "../../drafts.ts";
 import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_text.ts";
@@ -13,7 +13,7 @@ import { keyBytes } from "../../../base/text/key_text.ts";
 import { shownKey } from "../../parts/names.ts";
 import { Choice, Problem } from "../../parts/screen.tsx";
 import { useLatest } from "../../parts/use_loaded.ts";
-import { useProblem, write, type Written } from "../../parts/write.tsx";
+import { useProblem, useUnconfirmed, write, type WriteOptions, type Written } from "../../parts/write.tsx";
 import { call } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
 import { explain } from "../../session.ts";
@@ -32,11 +32,11 @@ export function newDraft({ key, value, mod_revision, lease }: KeyValue): Draft |
 function confirmSave(
   problem: string | undefined,
   save: () => Promise<Written | void>,
-  onProblem: (text: string) => void,
+  options: WriteOptions,
 ): void {
-  if (problem === undefined) return void write(save, onProblem);
+  if (problem === undefined) return void write(save, options);
   const text = `${problem} Programs that read this key may fail.`;
-  ask({ title: "Save invalid text?", text, action: "Save anyway", run: save });
+  ask({ title: "Save invalid text?", text, action: "Save anyway", run: save, unconfirmed: options.unconfirmed });
 }
 
 /**
@@ -98,7 +98,7 @@ function EditorBox({ text, format, theirs, takesFocus, onChange, onOpen, onSave 
       <Problem text={problem} />
       {theirs !== undefined && (
         <div class="sides">
-          <span>Their value, as stored now</span>
+          <span>The value as stored now</span>
           <span>Your value, which Save writes</span>
         </div>
       )}
@@ -133,6 +133,7 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
   const [shown, setShown] = useState<{ text: string; theirs?: string }>({ text: draft.text });
   const [problem, setProblem] = useProblem();
   const editor = useRef<Editor | undefined>(undefined);
+  const options = { onProblem: setProblem, unconfirmed: useUnconfirmed() };
   const [original] = useState(() => ({ text: textToEdit(base.current.text) }));
   const [isMinified] = useState(() => isMinifiedJson(base.current.text));
   const onChange = (text: string) =>
@@ -141,8 +142,12 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
     const text = editor.current!.text();
     setProblem("");
     const saved = textToSave(base.current.text, text);
-    const revision = await saveValue(key, utf8(saved), afterOwnSaves(key, expected.current));
-    if (revision !== undefined) {
+    const result = await saveValue(key, utf8(saved), afterOwnSaves(key, expected.current)).catch((error) => {
+      if (error instanceof SavedEarlierError) return error;
+      throw error;
+    });
+    if (result !== undefined && "revision" in result) {
+      const { revision } = result;
       base.current = { ...base.current, text: saved, revision: String(revision) };
       expected.current = revision;
       original.text = text;
@@ -150,7 +155,7 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
       const latest = findDraft(name)?.text ?? editor.current!.text();
       onChange(latest);
       if (latest === text) onClose();
-      return savedAs(key, revision);
+      return savedAs(result);
     }
     const [now] = (await call(KV.range, { key })).kvs;
     const theirs = now && newDraft(now)?.text;
@@ -158,6 +163,8 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
       ? "The cluster's data was replaced while you were editing. Compare the values, then save again."
       : now === undefined
       ? await explainGone(key, base.current.hasLease)
+      : result !== undefined
+      ? `${result.message} Compare it with the stored value, then save again.`
       : theirs === undefined
       ? "Another client saved a value that cannot be shown here while you were editing. Saving again replaces it."
       : "Another client saved this key while you were editing. Merge what you want to keep, then save again.";
@@ -166,7 +173,7 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
     return setProblem(conflict);
   };
   const save = () =>
-    editor.current && confirmSave(editor.current.problem({ replaces: base.current.text }), store, setProblem);
+    editor.current && confirmSave(editor.current.problem({ replaces: base.current.text }), store, options);
   return (
     <>
       <Problem text={problem} />
@@ -207,6 +214,7 @@ export function NewKey({ folder }: { readonly folder: string }) {
   const [ttl, setTtl] = useState(draft?.ttl ?? "");
   const [problem, setProblem] = useProblem();
   const editor = useRef<Editor | undefined>(undefined);
+  const options = { onProblem: setProblem, unconfirmed: useUnconfirmed() };
   const keep = (text: string) => {
     const isUntouched = text === "" && ttl === "" && (name === "" || name === folder);
     if (isUntouched) dropDraft(findDraft());
@@ -216,7 +224,7 @@ export function NewKey({ folder }: { readonly folder: string }) {
   // before that.
   useLayoutEffect(() => keep(editor.current?.text() ?? text), [name, format, ttl]);
   useLayoutEffect(() => setProblem(""), [name, ttl]);
-  const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), store, setProblem);
+  const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), store, options);
   const store = async () => {
     const saved = editor.current?.text() ?? text;
     // An untouched form is refused, since a second Enter on "New key" would submit it. So is a folder alone.
@@ -227,8 +235,8 @@ export function NewKey({ folder }: { readonly folder: string }) {
     if (seconds === undefined) {
       return setProblem("The TTL must be a number of seconds or a duration such as 10m, or empty.");
     }
-    const revision = await saveValue(key, utf8(saved), 0n, seconds);
-    if (revision === undefined) return setProblem("This key already exists. Nothing was changed.");
+    const made = await saveValue(key, utf8(saved), 0n, { ttl: seconds });
+    if (made === undefined) return setProblem("This key already exists. Nothing was changed.");
     const latest = findDraft();
     dropDraft(latest);
     // The user may have typed more while the request was under way.
@@ -236,11 +244,11 @@ export function NewKey({ folder }: { readonly folder: string }) {
       keepDraft({
         ...latest,
         name: shownKey(key),
-        base: { text: saved, revision: String(revision), hasLease: seconds > 0 },
+        base: { text: saved, revision: String(made.revision), hasLease: seconds > 0 },
       });
     }
     go("keys", { key: shownKey(key) });
-    return savedAs(key, revision, `Created ${shownKey(key)}.`);
+    return savedAs(made, `Created ${shownKey(key)}.`);
   };
   return (
     <form

@@ -3,7 +3,7 @@ import { singleSpan } from "../../../base/key_spans.ts";
 import { type Change, Inspect, type KeyValue } from "../../../client/messages/mod.ts";
 import { overview } from "../../cluster.ts";
 import { ask } from "../../parts/ask.tsx";
-import { restoreKeys, savedAs, saveOrFail, transfer } from "../../parts/changes.ts";
+import { restore, savedAs, saveOrFail, transfer } from "../../parts/changes.ts";
 import { CopyButton } from "../../parts/command.tsx";
 import { SHOWN_SIZE_MAX } from "../../../client/inspect/mod.ts";
 import { findDraft } from "../../drafts.ts";
@@ -131,8 +131,7 @@ function Replace({ kv }: { readonly kv: KeyValue }) {
       title: "Replace the value?",
       text: `${shownKey(kv.key)} will hold the ${size(file.size)} of ${file.name}.`,
       action: "Replace the value",
-      run: async () =>
-        savedAs(kv.key, await saveOrFail(kv.key, new Uint8Array(await file.arrayBuffer()), kv.mod_revision)),
+      run: async () => savedAs(await saveOrFail(kv.key, new Uint8Array(await file.arrayBuffer()), kv.mod_revision)),
     });
   };
   return (
@@ -209,8 +208,8 @@ function askToDelete(name: string, kv: KeyValue): void {
     text: `${name} will be deleted. You can undo this until the history is compacted.`,
     action: "Delete the key",
     run: async () => {
-      const revision = await saveOrFail(kv.key, undefined, kv.mod_revision);
-      return { text: `Deleted ${name}`, undo: { of: name, run: () => restoreKeys([kv.key], revision) } };
+      const { before } = await saveOrFail(kv.key, undefined, kv.mod_revision);
+      return { text: `Deleted ${name}`, undo: { of: name, run: () => restore([before!]) } };
     },
   });
 }
@@ -236,10 +235,11 @@ function askToTransfer(name: string, { key, mod_revision, lease }: KeyValue, act
       const other = shownKey(to);
       if (other === name) throw new Error("Enter another name.");
       if (other.endsWith("/") && !name.endsWith("/")) throw new Error("Enter a name after the folder.");
-      const revision = await transfer(key, mod_revision, to, { isMove, lease: field("lease") ? lease : 0n });
+      const saved = await transfer(key, mod_revision, to, { isMove, lease: field("lease") ? lease : 0n });
       go("keys", { key: other });
-      if (!isMove) return savedAs(to, revision, `Created ${other} as a copy of ${name}.`);
-      const run = () => transfer(to, revision, key, { isMove, lease }).then(() => go("keys", { key: name }));
+      if (!isMove) return savedAs(saved, `Created ${other} as a copy of ${name}.`);
+      const run = () =>
+        transfer(to, saved.revision, key, { isMove, lease, held: saved.value }).then(() => go("keys", { key: name }));
       return { text: `Renamed ${name} to ${other}.`, undo: { of: name, run } };
     },
   });

@@ -6,11 +6,11 @@ import { KV, type NamespaceLimits, type NamespaceResponse, Namespaces } from "..
 import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { keelson } from "../../parts/command.tsx";
-import { exactSize } from "../../parts/format.ts";
+import { count, exactSize } from "../../parts/format.ts";
 import { shownKey } from "../../parts/names.ts";
 import { Field } from "../../parts/screen.tsx";
 import type { Written } from "../../parts/write.tsx";
-import { readSignal, writer } from "../../parts/writer.ts";
+import { call, readSignal, writer } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
 import { etcd, mayWrite } from "../../session.ts";
 import { parseLimit } from "./limit_text.ts";
@@ -31,8 +31,8 @@ export interface Edited {
   /** The prefix of the edited child, or undefined if the namespace itself is edited. */
   readonly child: Uint8Array | undefined;
   readonly limits: NamespaceLimits;
-  /** Whether the child overrides any limit of its namespace. */
-  readonly hasOwnLimits: boolean;
+  /** Reads the limits again, as part of a write. */
+  readonly readLimits: () => Promise<NamespaceLimits>;
 }
 
 type ReadField = (name: string) => string;
@@ -112,31 +112,34 @@ async function create(field: ReadField): Promise<Written> {
   const prefix = keyBytes(field("prefix"));
   const each = field("each") !== "";
   const limits = changedLimits(field, undefined);
-  const of = `namespace ${shownKey(name)}`;
   const caution = await new PrefixCheck(prefix)
     .namespaceCaution((range) => etcd.call(KV.range, range, { signal: readSignal() }), each);
   const response = await writer.call(Namespaces.create, { name, prefix, each, limits });
   go("namespaces", { name: shownKey(name) });
-  const run = () => writer.call(Namespaces.delete, { name }).then(() => go("namespaces"));
-  return { text: `Created ${of}. ${caution}${warningsText(response)}`, undo: { of, run } };
+  return { text: `Created namespace ${shownKey(name)}. ${caution}${warningsText(response)}` };
 }
 
-async function update(
-  field: ReadField,
-  { name, child, limits: before, hasOwnLimits }: Edited,
-): Promise<Written | void> {
-  const limits = changedLimits(field, before);
-  if (Object.keys(limits).length === 0 && field("reset") === "") return;
-  const of = `the limits of ${shownKey(child ?? name)}`;
-  const send = (limits: Partial<NamespaceLimits>, reset: boolean) =>
-    child === undefined
-      ? writer.call(Namespaces.update, { name, ...limits })
-      : writer.call(Namespaces.updateChild, { update: { name, ...limits }, child, reset });
-  const response = await send(limits, field("reset") !== "");
-  const old = Object.fromEntries(Object.entries(before).filter(([name]) => name in limits));
-  // A child does not tell which of its limits it inherits, so its own limits cannot be restored exactly.
-  const undo = hasOwnLimits ? undefined : { of, run: () => send(child === undefined ? old : {}, true) };
-  return { text: `Updated ${of}. ${warningsText(response)}`, undo };
+async function update(field: ReadField, { name, child, limits: shown, readLimits }: Edited): Promise<Written | void> {
+  const limits = changedLimits(field, shown);
+  const reset = field("reset") !== "";
+  const changed = NAMESPACE_LIMITS.filter(({ field }) => field in limits);
+  if (changed.length === 0 && !reset) return;
+  const before = limitsText(await readLimits(), reset ? NAMESPACE_LIMITS : changed);
+  const response = child === undefined
+    ? await writer.call(Namespaces.update, { name, ...limits })
+    : await writer.call(Namespaces.updateChild, { update: { name, ...limits }, child, reset });
+  const now = [limitsText(limits, changed), reset && "inherited unless set here"].filter(Boolean).join("; ");
+  const text = `Updated the limits of ${shownKey(child ?? name)}. Now: ${now}. Before: ${before}.`;
+  return { text: `${text} ${warningsText(response)}` };
+}
+
+/** Lists limits, as in "keys 1,000; leases unlimited". */
+function limitsText(limits: Partial<NamespaceLimits>, rows: readonly LimitRow[]): string {
+  return rows.map(({ field, kind, name }) => {
+    const value = Number(limits[field] ?? 0);
+    const amount = value === 0 ? "unlimited" : (kind === "size" ? exactSize : count)(value);
+    return `${LABELS[name][0].toLowerCase()} ${kind !== "switch" ? amount : value ? "on" : "off"}`;
+  }).join("; ");
 }
 
 function warningsText({ warnings, namespace }: NamespaceResponse): string {
@@ -151,9 +154,12 @@ function askToDelete(name: Uint8Array): void {
       `run this instead: ${keelson()} namespace delete ${shellWord(shown)} --delete-keys`,
     action: "Delete the namespace",
     run: async () => {
+      const { prefix, each, limits } = (await call(Namespaces.get, { name, children_limit: 1 })).namespace!;
+      const set = limitsText(limits!, NAMESPACE_LIMITS.filter(({ field }) => limits![field])) || "none";
+      const had = `Its prefix: ${shownKey(prefix)}. Its limits${each ? " for each child" : ""}: ${set}.`;
       await writer.call(Namespaces.delete, { name });
       go("namespaces");
-      return { text: `Deleted the namespace ${shown}. Its keys were kept.` };
+      return { text: `Deleted the namespace ${shown}. Its keys were kept. ${had}` };
     },
   });
 }

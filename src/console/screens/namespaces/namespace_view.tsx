@@ -5,6 +5,7 @@ import { Rollback } from "../../parts/rollback/mod.tsx";
 import { shownKey } from "../../parts/names.ts";
 import { Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
+import { call } from "../../parts/writer.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
 import { FormButton } from "./namespace_form.tsx";
@@ -21,11 +22,19 @@ interface Place {
   readonly after: string;
 }
 
+function requestOf({ name, after }: Place) {
+  return { name: keyBytes(name), children_after: keyBytes(after), children_limit: CHILDREN_PER_PAGE };
+}
+
+/** Returns the namespace, or its child if one is open. */
+function shownIn({ namespace, children }: NamespaceResponse, { child }: Place) {
+  return child === "" ? namespace : children.find((one) => shownKey(one.prefix) === child);
+}
+
 export function NamespaceView(place: Place) {
   const { name, child, after } = place;
-  const request = { name: keyBytes(name), children_after: keyBytes(after), children_limit: CHILDREN_PER_PAGE };
   const { value, problem } = useLoaded(
-    (signal) => etcd.call(Namespaces.get, request, { signal }),
+    (signal) => etcd.call(Namespaces.get, requestOf(place), { signal }),
     [],
     REFRESH_MS,
   );
@@ -57,14 +66,14 @@ function Details({ place, response }: DetailsProps) {
   const namespace = response.namespace!;
   const isSum = namespace.each && place.child === "";
   const prefix = place.child || shownKey(namespace.prefix);
-  const shown = place.child === "" ? namespace : response.children.find((one) => shownKey(one.prefix) === prefix);
+  const shown = shownIn(response, place);
   if (shown === undefined) return <Problem text={`This page of the namespace has no child ${prefix}.`} />;
   const usage = { usage: shown.usage, limits: shown.limits, isSum };
   const edited = {
     name: namespace.name,
     child: place.child === "" ? undefined : shown.prefix,
     limits: shown.limits!,
-    hasOwnLimits: "has_own_limits" in shown && shown.has_own_limits,
+    readLimits: async () => (shownIn(await call(Namespaces.get, requestOf(place)), place) ?? shown).limits!,
   };
   return (
     <>
