@@ -119,8 +119,8 @@ function takeBack(undo: NonNullable<Written["undo"]>, unconfirmed: Unconfirmed):
 
 /** Whether a repetition may end otherwise: after an outage, an unknown outcome, or an exceeded quota. */
 function mayPass(error: unknown): boolean {
-  return isOutage(error) || mayBeWritten(error) ||
-    (error instanceof EtcdError && error.status === "RESOURCE_EXHAUSTED");
+  const isFull = error instanceof RollbackError && error.kind === "quota";
+  return isOutage(error) || mayBeWritten(error) || isFull;
 }
 
 /** Holds the unconfirmed attempts of a form for as long as it is shown. */

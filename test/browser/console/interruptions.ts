@@ -58,6 +58,8 @@ export async function interruptions(trial: Trial): Promise<void> {
     await page.goto(`${url}/console/#/access?user=alice`);
     await button("Delete the user").click();
     await page.context().clearCookies();
+    await pause(page);
+    await button("Delete the user").click();
     await button("Sign in").waitFor();
     check(await page.getByText("private").count() === 0, "the sign-in page names the key");
     for (const label of ["User", "Password"]) await typeInto(page.getByLabel(label, { exact: true }), "alice");
