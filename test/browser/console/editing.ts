@@ -69,6 +69,12 @@ export async function editing(trial: Trial): Promise<void> {
       await page.unrouteAll();
       await editor.press("End");
       await page.keyboard.type(more);
+      if (more !== "") {
+        await button("Save").click();
+        await sees(page, "Your earlier attempt was saved after all");
+        await holds(key, "mine");
+        await pause(page);
+      }
       await button("Save").click();
       await sees(page, new RegExp(`^Saved as revision \\S+ ${key}`));
       await holds(key, `mine${more}`);
