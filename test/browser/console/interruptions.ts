@@ -57,8 +57,8 @@ export async function interruptions(trial: Trial): Promise<void> {
     await button("Undo").waitFor();
     await page.goto(`${url}/console/#/access?user=alice`);
     await button("Delete the user").click();
-    await page.context().clearCookies();
     await pause(page);
+    await page.context().clearCookies();
     await button("Delete the user").click();
     await button("Sign in").waitFor();
     check(await page.getByText("private").count() === 0, "the sign-in page names the key");
