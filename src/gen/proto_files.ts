@@ -1856,7 +1856,7 @@ message Change {
   // The key after the change. For a delete, only \`key\` and \`mod_revision\` are set.
   mvccpb.KeyValue kv = 1;
   bool is_delete = 2;
-  // When the change was applied, to the second; 0 if no reachable member has a record of that time.
+  // When this member applied the change, to the second; 0 if it has no record of that time, or was down then.
   int64 time_ms = 3;
 }
 

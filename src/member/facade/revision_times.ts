@@ -58,6 +58,8 @@ export class RevisionTimes {
   readonly #tasks: TaskGroup;
   #saving: Promise<void> | undefined;
   #canSave = true;
+  /** The revisions with which this process has caught up. Their notes stay, because `recover` needs the latest time. */
+  #missed = { after: 0, upTo: 0 };
   /** This is undefined until the file has been read. */
   #stretches: Stretches | undefined;
   /** The last stretch and its duration when the file was last written. */
@@ -72,7 +74,7 @@ export class RevisionTimes {
   async start(whenCaughtUp?: Promise<void>): Promise<void> {
     const { clock, disk, path, revision } = this.#parts;
     const current = revision();
-    const caughtUp = whenCaughtUp?.then(revision, () => current);
+    void whenCaughtUp?.then(() => this.#missed = { after: current, upTo: revision() }, () => {});
     let earlier: readonly Stretch[] = [];
     await this.#tryOnDisk(async () => {
       const { notes, stretches } = await readTimes(disk, path);
@@ -87,7 +89,6 @@ export class RevisionTimes {
     this.#stretches = new Stretches(clock, earlier, revision());
     this.#tasks.every(REVISION_TIMES_NOTE_MS, () => this.#note());
     this.#tasks.every(REVISION_TIMES_SAVE_MS, () => void (this.#isSaveDue && this.#save()));
-    void caughtUp?.then((last) => this.#forget(current, last));
   }
 
   async stop(): Promise<void> {
@@ -100,6 +101,7 @@ export class RevisionTimes {
 
   /** Returns when a revision was written, in milliseconds since 1970, or 0 if that is unknown. */
   timeOf(revision: number): number {
+    if (revision > this.#missed.after && revision <= this.#missed.upTo) return UNKNOWN;
     // A revision of the last second has no note yet, so the current time stands for it.
     if (revision > (this.#notes.at(-1)?.revision ?? Infinity)) return Math.round(this.#parts.clock.wallMs());
     return this.#notes[partitionPoint(this.#notes, (note) => note.revision < revision)]?.ms ?? UNKNOWN;
@@ -142,15 +144,6 @@ export class RevisionTimes {
     // have noted those changes late.
     const wasRunning = started.startMs + started.correctionMs <= ms;
     return { before, after, isExact: wasRunning && after.ms - spreadMs > ms };
-  }
-
-  /** Makes the times of the revisions after `from` up to `to` unknown. */
-  #forget(from: number, to: number): void {
-    if (to <= from) return;
-    const countUpTo = (last: number): number => partitionPoint(this.#notes, (note) => note.revision <= last);
-    const first = countUpTo(from);
-    this.#notes.splice(first, countUpTo(to) - first, { revision: to, ms: UNKNOWN });
-    if (first < this.#savedCount) this.#savedCount = 0;
   }
 
   #note(): void {

@@ -1035,7 +1035,7 @@ export type Change = Message<"keelson.v1.Change"> & {
   isDelete: boolean;
 
   /**
-   * When the change was applied, to the second; 0 if no reachable member has a record of that time.
+   * When this member applied the change, to the second; 0 if it has no record of that time, or was down then.
    *
    * @generated from field: int64 time_ms = 3;
    */
