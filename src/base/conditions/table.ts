@@ -32,7 +32,7 @@ const FREE_QUOTA =
   "`space` shows what fills it. Run `compaction {upTo}`, which discards the history. If current values fill it, delete keys first, and take the new revision from `status`";
 const DISARM = "run `alarm disarm`, on etcd after `defrag`";
 /** This replaces the remedy of ALARM_NOSPACE once no member is near its quota. */
-export const QUOTA_FREED_REMEDY: string = `the quota has free space, so ${DISARM}`;
+export const QUOTA_FREED_REMEDY: string = `the quota has free space, so ${DISARM}. If it returns, free more`;
 const MEMORY_REMEDY = "compact the history, delete keys, or raise the memory limit";
 /** This remedy mentions `--archive`, without which `recover` would lose the writes that only the backup has. */
 export const RECOVER = "run `keelson recover` on a survivor, with `--archive URL` if there is a backup";

@@ -61,7 +61,7 @@ function quotaRemedyOf({ code, remedy }: Finding): string | undefined {
   if (code !== "ALARM_NOSPACE") return undefined;
   const hasEtcd = overview.value!.members.some((member) => member.is_up && !member.is_keelson);
   const disarm = `${hasEtcd ? "run `defrag` on etcd, and " : ""}press “Disarm the alarm”.`;
-  return isQuotaLow() ? `${free} Then ${disarm}` : `The quota has free space, so ${disarm}`;
+  return isQuotaLow() ? `${free} Then ${disarm}` : `The quota has free space, so ${disarm} If it returns, free more.`;
 }
 
 /** Shows a remedy, with the text between backticks formatted as code. */
