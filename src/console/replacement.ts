@@ -50,7 +50,8 @@ export async function checkReplacement(signal: AbortSignal): Promise<void> {
 async function compare(fresh: WhoAmIResponse, signal?: AbortSignal): Promise<void> {
   const clusterId = String(fresh.cluster_id);
   const before: History = known ?? { clusterId, marks: undefined, revision: 0 };
-  const marks = fresh.marks ?? before.marks;
+  // A member that has just joined has not learned the marks yet.
+  const marks = fresh.marks || (before.marks ?? fresh.marks);
   const log = attempt((): FailoverLog => JSON.parse(fresh.log_summary));
   const isForked = log !== undefined && before.log !== undefined && areForked(log, before.log);
   const isOther = isForked || clusterId !== before.clusterId ||

@@ -190,7 +190,7 @@ function LeaseView({ name }: { readonly name: string }) {
         if (keys.length === 0) return { text: `Revoked ${name}` };
         return {
           text: `Revoked ${name} and deleted ${of}`,
-          undo: { of, run: () => restoreKeys(keys, revision) },
+          undo: revision === undefined ? undefined : { of, run: () => restoreKeys(keys, revision) },
         };
       },
     });

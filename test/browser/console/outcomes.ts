@@ -311,6 +311,20 @@ export async function outcomes(trial: Trial): Promise<void> {
     await holds("held", "value");
   });
 
+  await trial.run("a revocation is reported although the holder's last write hides its revision", async () => {
+    await etcd.call(Lease.grant, { ID: 3n, TTL: 600n });
+    await etcd.put("beat", "1", { lease: 3n });
+    await open("leases?lease=3");
+    await press("Revoke");
+    await intercept(async (route) => {
+      await etcd.put("beat", "2", { lease: 3n });
+      await route.fetch();
+      await route.abort();
+    }, /LeaseRevoke$/);
+    await press("Revoke, and delete 1 key");
+    await sees(page, "and deleted beat");
+  });
+
   await trial.run("the refusal of a repeated change of users does not deny the first attempt", async () => {
     await open("access?new=1");
     await typeInto(page.getByLabel("Name"), "ann");

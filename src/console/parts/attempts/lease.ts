@@ -5,8 +5,8 @@ import { findWrites } from "./keys.ts";
 
 export interface Revocation {
   readonly keys: readonly Uint8Array[];
-  /** The revision that has deleted the keys, if there were any. */
-  readonly revision: bigint;
+  /** The revision that has deleted the keys. It is undefined if the history does not show it. */
+  readonly revision: bigint | undefined;
 }
 
 /** Revokes a lease that has `keys`. Rejects with an Error if the lease does not exist. */
@@ -22,10 +22,10 @@ export async function revokeLease(ID: bigint, keys: readonly Uint8Array[]): Prom
     async find() {
       if (TTL < 0n) return "refused";
       if ((await call(Lease.timeToLive, { ID })).TTL >= 0n) return "pending";
-      if (keys.length === 0) return { made: { keys, revision: since } };
+      if (keys.length === 0) return { made: { keys, revision: undefined } };
       const found = await findWrites([keys[0], keys.at(-1)!].map((key) => ({ key, value: undefined })), since);
       // A change of a key does not prevent a revocation, but it hides the revision.
-      return typeof found === "string" ? "pending" : { made: { keys, revision: found.made } };
+      return { made: { keys, revision: typeof found === "string" ? undefined : found.made } };
     },
   });
   if (revocation === undefined) throw new Error("The lease no longer exists.");
