@@ -47,7 +47,7 @@ export class Writes {
   readonly #versions: number[] = [];
   readonly #effective = new Set<number>();
   readonly #reportedAsNotApplied = new Set<number>();
-  /** The writes for which docs/reference/known-limits.md promises no order. */
+  /** The writes for which docs/consistency.md promises no order. */
   readonly #unordered = new Set<number>();
 
   nextNumber(): number {
