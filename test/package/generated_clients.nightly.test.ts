@@ -1,4 +1,4 @@
-/** The examples of the README, from the installed client package and `keelson proto`, against the executable. */
+/** The manual's generated clients, from the installed client package and `keelson proto`, against the executable. */
 
 import { $ } from "bun";
 import { afterAll, expect, test } from "bun:test";
@@ -30,7 +30,8 @@ for (const name of ["@bufbuild/protobuf", "@connectrpc", "@types/node"]) {
 
 const [port, peerPort] = await freePorts(2);
 const url = `http://localhost:${port}`;
-const readme = readFileSync(join(root, "README.md"), "utf8").replaceAll("2379", String(port));
+const [readme, languages] = ["README.md", "docs/languages.md"]
+  .map((page) => readFileSync(join(root, page), "utf8").replaceAll("2379", String(port)));
 const flags = [`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`];
 const member = Bun.spawn([keelson, ...flags, `--listen-peer-urls=http://localhost:${peerPort}`], {
   cwd: directory,
@@ -58,7 +59,7 @@ const TRANSPORTS = [
 ];
 
 test.each(TRANSPORTS)("the program follows a key with %s's %s", async (library, transport) => {
-  const [example] = blocksOf(readme, "ts");
+  const [example] = blocksOf(languages, "ts");
   await compile(example.replace("connect-web", library).replaceAll("createConnectTransport", transport));
   const program = new Process(join(directory, "program.log")).launch(["node", "program.js"], { directory });
   try {
