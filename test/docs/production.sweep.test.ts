@@ -1,6 +1,6 @@
 /**
  * docs/production.md, with its own files and commands. Three loopback addresses stand for its machines, a directory for
- * its bucket, and a shell function for `sudo` and systemd.
+ * its bucket, and a shell function for `sudo` and systemd. The cluster is then lost, and docs/lost-site.md restores it.
  */
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +15,7 @@ const PAGE = "docs/production.md";
 const NUMBERS = [1, 2, 3];
 const executable = builtExecutable();
 
-test("the production configuration gives a cluster with users, a backup, an audit log and metrics", async () => {
+test("the production cluster has users, a backup, an audit log and metrics, and outlives its site", async () => {
   const ports = await clusterPorts();
   const [metricsPort] = await freePorts(1);
   const root = mkdtempSync(join(tmpdir(), "keelson-production-"));
@@ -34,7 +34,7 @@ sudo() {
   install) install "\${@:4}" ;; # without the owner
   systemctl)
     for n in ${NUMBERS.join(" ")}; do
-      mkdir ${root}/db$n
+      mkdir -p ${root}/db$n
       sed "s|/db1|/db$n|; s|//127.0.0.1:|//127.0.0.$n:|" ${root}/etc/keelson.yaml > db$n.yaml
       printf "cluster-address: 127.0.0.$n\\nbackup-interval: 1s\\n" >> db$n.yaml
       '${executable}' --config-file db$n.yaml 2> db$n.log &
@@ -43,17 +43,25 @@ sudo() {
   *) ETCDCTL_ENDPOINTS=127.0.0.1:${ports.clientPort} "$@" ;;
   esac
 }`;
-  const after =
-    `if keelson put other 1 --cacert certs/ca.crt --cert certs/billing.crt --key certs/billing.key; then exit 1; fi
-until keelson export saved.yaml --from file://${root}/bucket --backup-key-file backup.key --prefix billing/ &&
-  grep currency saved.yaml; do sleep 1; done
-curl -sf http://127.0.0.3:${metricsPort}/metrics | grep '^etcd_server_has_leader 1'`;
+  const restore = withReplacements(pageOf("docs/lost-site.md", "current"), {
+    "2379": String(ports.clientPort),
+    "2380": String(ports.peerPort),
+    ...replacements,
+  });
+  const after = `BILLING="--cacert billing/ca.crt --cert billing/billing.crt --key billing/billing.key"
+test "$(echo billing/*)" = "billing/billing.crt billing/billing.key billing/ca.crt"
+if keelson put other 1 $BILLING; then exit 1; fi
+curl -sf http://127.0.0.3:${metricsPort}/metrics | grep '^etcd_server_has_leader 1'
+kill $(jobs -p); wait
+mv ${root}/db? ${root}/lost
+${blocksOf(restore, "sh").join("")}
+keelson get billing/currency $BILLING | grep EUR`;
   try {
-    for (const name of ["etc", "bucket"]) mkdirSync(join(root, name));
+    for (const name of ["etc", "bucket", "lost"]) mkdirSync(join(root, name));
     writeFileSync(join(root, "keelson.yaml"), configuration);
     writeFileSync(join(root, "users.yaml"), users);
     await runPage(PAGE, { ...ports, replacements, before, after, timeoutMs: 100_000 });
-    const audited = NUMBERS.map((n) => readFileSync(join(root, `db${n}/audit.log`), "utf8")).join("");
+    const audited = NUMBERS.map((n) => readFileSync(join(root, `lost/db${n}/audit.log`), "utf8")).join("");
     expect(audited).toContain("billing/currency");
   } finally {
     rmSync(root, { recursive: true });
