@@ -2,7 +2,15 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { currentPages } from "../../src/build/reference/main.ts";
 
-const HAND_WRITTEN = ["known-limits.md"];
+const HAND_WRITTEN = [
+  "authentication.md",
+  "backups.md",
+  "certificates.md",
+  "client-failover.md",
+  "console.md",
+  "known-limits.md",
+  "settings.md",
+];
 
 test("docs/reference says what the code does: otherwise run `npm run generate:reference`", async () => {
   const pages = await currentPages();
