@@ -174,6 +174,13 @@ const KEELSON: Command = {
   description: "etcd in one executable, and its tools. Without a command it runs a member, which keeps its data in " +
     'default.etcd; "keelson help flags" lists the flags of a member.',
   examples: ["dev", "put greeting hello", "watch greeting", "status"],
+  everyday: {
+    "Try it": ["dev", "demo"],
+    "Work with keys": ["get", "put", "del", "ls", "watch", "lock"],
+    "Check a cluster": ["status", "doctor", "top", "console"],
+    "Manage members and access": ["member", "user", "role", "cert"],
+    "Back up and restore": ["backup", "snapshot", "rollback"],
+  },
   subcommands: [
     ...COMMANDS,
     ...own(...BROWSE_COMMANDS, ...HEALTH_COMMANDS, CONSOLE),

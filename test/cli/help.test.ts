@@ -19,8 +19,8 @@ test("every command's help begins with an example and fits a terminal", async ()
       const about = [program, ...path].join(" ");
       expect([about, code, lines[0]]).toEqual([about, 0, expect.stringMatching(new RegExp(`^  \\$ ${program} \\S`))]);
       expect([about, lines.filter((line) => line.length > 80)]).toEqual([about, []]);
-      // The proxy has more flags than a terminal has lines, and a program more commands.
-      if (path.length > 0 && path[0] !== "grpc-proxy") expect([about, lines.length <= 60]).toEqual([about, true]);
+      // The proxy has more flags than a terminal has lines, and etcdctl lists all its commands.
+      if (about !== "etcdctl" && path[0] !== "grpc-proxy") expect([about, lines.length <= 60]).toEqual([about, true]);
     }
   }
 });
@@ -45,12 +45,22 @@ test("every example can be read: its command and its flags are there", async () 
 
 test("the help of a program describes each of its commands in one line", async () => {
   for (const program of PROGRAMS) {
-    const lines = (await runTool(["--help"], { program })).out.split("\n").map((line) => line.replace(/ +/g, " "));
+    const args = program === "keelson" ? ["help", "all"] : ["--help"];
+    const lines = (await runTool(args, { program })).out.split("\n").map((line) => line.replace(/ +/g, " "));
     const commands = findTool(program, ["help"])!.subcommands!.filter(({ isHidden }) => !isHidden);
     expect(commands.map(({ name, summary }) => ` ${name} ${summary}`).filter((line) => !lines.includes(line))).toEqual(
       [],
     );
   }
+});
+
+test("keelson's help lists the everyday commands by task, and says how to see the rest", async () => {
+  const { out } = await runTool(["--help"], { program: "keelson" });
+  expect(out).toMatch(/^Check a cluster:\n {2}status +Shows the health/m);
+  expect(out).toContain('"keelson help all"');
+  expect(out).not.toContain("hashkv");
+  expect((await runTool(["help"], { program: "keelson" })).out).toBe(out);
+  expect((await runTool(["help", "all"], { program: "etcdctl" })).code).toBe(1);
 });
 
 test("a common guess names what is meant", async () => {

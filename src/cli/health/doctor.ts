@@ -22,6 +22,7 @@ import {
 import { complete } from "./overview.ts";
 import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
 import { measure, withPage } from "./measure.ts";
+import { foldPassedChecks } from "./passed_checks.ts";
 import { readRetainedHistory } from "./retained_history.ts";
 import {
   diskSizeCondition,
@@ -45,7 +46,8 @@ export async function examine(invocation: Invocation): Promise<number> {
   const tell = (findings: readonly Finding[]) => {
     found.push(...findings);
     if (isForPrograms) return;
-    for (const line of findingsLines(findings, style)) console.out(`${line}\n`);
+    const shown = flags.boolean("verbose") ? findings : foldPassedChecks(findings);
+    for (const line of findingsLines(shown, style)) console.out(`${line}\n`);
   };
   tell([...await clusterFindings(settings), ...about("--cert", [ownCertificate(settings)])]);
   const directory = dataDirectory(flags.string("data-dir"));

@@ -4,7 +4,7 @@
  * Invariants
  * 1. The commands change nothing, except that `doctor` writes and removes a small file to measure the disk.
  *
- * Read in this order: status, overview; machine, measure, sizing, retained_history, checklist, doctor.
+ * Read in this order: status, overview; machine, measure, sizing, retained_history, checklist, passed_checks, doctor.
  */
 
 import type { Command } from "../../terminal/command_line/mod.ts";
@@ -36,7 +36,7 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
     kind: "string",
     usage: "directory whose disk is tested (default: default.etcd, or the working directory)",
     completes: "file",
-  }],
+  }, { name: "verbose", kind: "bool", usage: "also show the measurements of the checks that members have passed" }],
   run: async (invocation) => (await import("./doctor.ts")).examine(invocation),
 }];
 

@@ -78,6 +78,8 @@ export interface Command {
   readonly description?: string;
   /** The heading under which this command is listed in the help of its parent command. */
   readonly group?: string;
+  /** On a root: the names of the commands that its help lists, by task. `help all` then lists every command. */
+  readonly everyday?: Readonly<Record<string, readonly string[]>>;
   /** A hidden command is meant for programs, and is neither listed nor suggested. */
   readonly isHidden?: boolean;
   /** etcd's tools lack this command, so its flags and those of its subcommands count as `Flag.isOwn`. */

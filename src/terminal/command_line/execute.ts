@@ -47,7 +47,9 @@ async function helpOf(path: readonly Command[]): Promise<string> {
 
 async function help({ path, args }: Found, console: Console): Promise<void> {
   const unknown = args[firstPlain(args, flagsOf(path))];
-  if (unknown !== undefined && path.at(-1)!.run === undefined) throw unknownCommand(path, unknown);
+  const { everyday, ...command } = path.at(-1)!;
+  if (unknown === "all" && everyday !== undefined) return console.out(await helpOf([command]));
+  if (unknown !== undefined && command.run === undefined) throw unknownCommand(path, unknown);
   console.out(await helpOf(path));
 }
 

@@ -40,19 +40,25 @@ function usageText(path: readonly Command[]): string {
   text += `\nFlags:\n${flagsText(local)}`;
   const inherited = isRoot ? [] : path.slice(0, -1).flatMap((part) => part.persistentFlags ?? []);
   if (inherited.some((flag) => !flag.isHidden)) text += `\nGlobal Flags:\n${flagsText(inherited)}`;
+  if (command.everyday !== undefined) {
+    text += `\nThese are the everyday commands. "${name} help all" lists every command.`;
+  }
   if (hasSubcommands) text += `\nUse "${name} [command] --help" for more information about a command.\n`;
   if (root.note !== undefined) text += `\n${root.note}\n`;
   return text;
 }
 
-/** A line for each command, under the heading of its group. */
-function subcommandsText({ subcommands }: Command): string {
+/** Returns a line for each listed command, under the heading of its task or group. */
+function subcommandsText({ subcommands, everyday }: Command): string {
   const listed = subcommands!.filter(({ isHidden }) => !isHidden);
-  const groups = Map.groupBy(listed, ({ group }) => group ?? "Available");
+  const named = (name: string): Command => listed.find((command) => command.name === name)!;
+  const groups = everyday === undefined
+    ? Map.groupBy(listed, ({ group }) => `${group ?? "Available"} Commands`)
+    : new Map(Object.entries(everyday).map(([task, names]) => [task, names.map(named)]));
   const width = Math.max(...listed.map(({ name }) => name.length), 11);
   return [...groups].map(([group, commands]) => {
     const lines = commands.map(({ name, summary }) => wrapped(`  ${name.padEnd(width)} `, summary));
-    return `\n${group} Commands:\n${lines.join("")}`;
+    return `\n${group}:\n${lines.join("")}`;
   }).join("");
 }
 

@@ -158,6 +158,9 @@ test("doctor looks at members and at this machine, and leaves nothing", async ()
   const { out } = await at(`127.0.0.1:${server.port}`, "doctor", "--data-dir", directory);
   expect(out).toContain("cluster: Healthy");
   expect(out).toContain(`disk of ${directory}: p99 fsync latency`);
+  expect(out).not.toMatch(/^ok .* of memory for /m);
+  const verbose = await at(`127.0.0.1:${server.port}`, "doctor", "--data-dir", directory, "--verbose");
+  expect(verbose.out).not.toContain("passed the checks");
   expect(readdirSync(directory)).toEqual([]);
   const unreached = await at("127.0.0.1:1", "doctor", "--data-dir", directory, "-w", "json", "--dial-timeout", "1s");
   expect(unreached.code).toBe(1);
