@@ -8,6 +8,7 @@ const HAND_WRITTEN = [
   "certificates.md",
   "client-failover.md",
   "console.md",
+  "inspection.md",
   "known-limits.md",
   "settings.md",
 ];

@@ -113,7 +113,7 @@ test("the functions on the way of a request exist", () => {
     );
   const isFunction = (name: string, file: string) =>
     new RegExp(`^(?:export )?(?:async )?function ${name}\\b`, "m").test(readFileSync(`src/${file}.ts`, "utf8"));
-  const [way] = /^## The way of a request$.*?^### /ms.exec(texts.get("ARCHITECTURE.md")!)!;
+  const [way] = /^## A Put$.*?^## Gates$/ms.exec(texts.get("docs/internals/requests.md")!)!;
   const methods = [...way.matchAll(/`(\w+)\.(#?\w+)`/g)];
   const functions = [...way.matchAll(/`([a-z]\w+)`\s+\(`([\w/]+)`\)/g)];
   expect([methods.length > 20, functions.length > 3]).toEqual([true, true]);
