@@ -7,7 +7,7 @@
 name: keelson
 
 x-member: &member
-  image: ${KEELSON_IMAGE:-keelson:0.11.0}
+  image: ${KEELSON_IMAGE:-keelson:0.12.0}
   command: ["--cluster-peers=keelson1,keelson2,keelson3", "--data-dir=/data/keelson", "--quota-auto-compaction"]
   environment:
     # A variable, so that the health check and `docker compose exec` use it too.

@@ -10,4 +10,4 @@ export const CLUSTER_VERSION = "3.7.0";
 export const STORAGE_VERSION = "3.7.0";
 
 /** Keelson's own release version. `npm version` copies it here from package.json. */
-export const KEELSON_VERSION = "0.11.0";
+export const KEELSON_VERSION = "0.12.0";
