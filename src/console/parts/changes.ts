@@ -14,7 +14,7 @@ import {
 import { Kept } from "../kept.ts";
 import { etcd } from "../session.ts";
 import { ask } from "./ask.tsx";
-import { type KeyChange, writeKeys } from "./attempts/mod.ts";
+import { type KeyChange, readKey, writeKeys } from "./attempts/mod.ts";
 import { count, counted } from "./format.ts";
 import { shownKey } from "./names.ts";
 import type { Written } from "./write.tsx";
@@ -101,7 +101,7 @@ export async function transfer(
   to: Uint8Array,
   { isMove, lease, held }: { readonly isMove: boolean; readonly lease: bigint; readonly held?: Uint8Array },
 ): Promise<Saved> {
-  const [kv] = (await call(KV.range, { key })).kvs;
+  const [kv] = (await readKey(key)).kvs;
   const made = await writeKeys([
     { key: to, current: undefined, value: kv?.value, lease },
     { key, current: { mod_revision: revision }, value: undefined, isKept: !isMove, held },

@@ -1,5 +1,5 @@
 import { equalBytes, latin1 } from "../../../base/bytes.ts";
-import { type Change, Inspect, type KeyValue, KV, Lease } from "../../../client/messages/mod.ts";
+import { type Change, Inspect, type KeyValue, KV, Lease, type RangeResponse } from "../../../client/messages/mod.ts";
 import { ANY_LEASE, conditionalWrite, type KeyWrite } from "../../../client/mod.ts";
 import { call, type Finding, settle } from "../writer.ts";
 
@@ -23,7 +23,7 @@ export interface Made {
 /** Changes keys in one transaction if none of them has changed. Resolves to undefined on a conflict. */
 export async function writeKeys(changes: readonly KeyChange[]): Promise<Made | undefined> {
   const expected = changes.map(({ current }) => current?.mod_revision ?? 0n);
-  const states = await Promise.all(changes.map(({ key }) => call(KV.range, { key })));
+  const states = await Promise.all(changes.map(({ key }) => readKey(key)));
   const before = states.map(({ kvs }) => kvs.at(0));
   // Values are compared here, because a transaction with two of them could exceed --max-request-bytes.
   const isPossible = changes.every(({ held }, index) =>
@@ -45,6 +45,12 @@ export async function writeKeys(changes: readonly KeyChange[]): Promise<Made | u
       return typeof found === "string" ? found : { made: { revision: found.made, changes, before } };
     },
   });
+}
+
+/** A read of a value has a deadline of a minute for its transfer, so a small read first finds a lost quorum. */
+export async function readKey(key: Uint8Array): Promise<RangeResponse> {
+  await call(KV.range, { key, count_only: true });
+  return await call(KV.range, { key });
 }
 
 /** A lease whose key is never written stays empty, and expires. */

@@ -9,5 +9,5 @@
  */
 
 export { deleteBelow } from "./folder.ts";
-export { type KeyChange, writeKeys } from "./keys.ts";
+export { type KeyChange, readKey, writeKeys } from "./keys.ts";
 export { revokeLease } from "./lease.ts";
