@@ -188,7 +188,7 @@ test("once the quota has free space, the alarm's remedy is only to disarm it", (
   const remedy = (sizes: Partial<EndpointStatus>) =>
     findingsOf(cluster(member("a", { ...sizes, errors: ["memberID:97 alarm:NOSPACE"] }))).at(-1)!.remedy;
   expect(remedy({ quotaSize: 1000, dataSize: 100 }))
-    .toBe("the quota has free space, so run `alarm disarm`, on etcd after `defrag`");
+    .toBe("the quota has free space, so run `alarm disarm`, on etcd after `defrag`. If it returns, free more");
   expect(remedy({ quotaSize: 1000, dataSize: 850 })).toContain("`compaction 7`");
   expect(remedy({ quotaSize: 0, dataSize: 100, keelsonVersion: null })).toContain("`compaction 7`");
 });
