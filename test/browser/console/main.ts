@@ -5,7 +5,7 @@
  *
  *     --only keys,cluster   only these screens and stories
  *     --checks REGEXP       only checks with such a name; those of `controls` do not depend on each other
- *     --firefox             use Firefox, for the screens and the stories that `npm run test:browser` names
+ *     --firefox             use Firefox, by default for the main screens and for signing in
  *     --executable PATH     test this executable, such as an earlier release, instead of building one
  *
  * KEELSON_PICTURES names a folder, in which pictures of all screens are then saved.
@@ -47,7 +47,8 @@ const TIMEOUT_MS = 2_700_000;
 
 const TEXT = { type: "string" } as const;
 const OPTIONS = { only: TEXT, checks: TEXT, executable: TEXT, firefox: { type: "boolean" } } as const;
-const { only, checks, executable, firefox } = parseArgs({ options: OPTIONS }).values;
+const IN_FIREFOX = "overview,keys,history,watch,access,metrics,signingIn";
+const { firefox, only = firefox ? IN_FIREFOX : undefined, checks, executable } = parseArgs({ options: OPTIONS }).values;
 const isWanted = (name: string) => only === undefined || only.split(",").includes(name);
 
 const trial = await Trial.start(await (firefox ? launchFirefox() : launchChromium(NAMES)), executable);
