@@ -1,6 +1,6 @@
 /**
  * Refuses a time whose state depends on which clock was right around a recorded jump. The rule is the one by which a
- * member reads its own history (member/facade/possible_times.ts), with spans in the place of its stretches.
+ * member reads its own history (member/times/possible_times.ts), with spans in the place of its stretches.
  */
 
 import { offsetsOf, possibleTimes, revisionsAt, type RevisionTime, type TimedStretch } from "../member/mod.ts";

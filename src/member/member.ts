@@ -39,7 +39,8 @@ import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { LOAD_WINDOW_MS, type LoadMeter, raftDetails } from "./stats/mod.ts";
 import { TokenTable } from "./tokens/mod.ts";
 import type { ClaimRelay, LedgerExchange, ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
-import { bestRecords, type StateFacade } from "./facade/mod.ts";
+import type { StateFacade } from "./facade/mod.ts";
+import { bestRecords } from "./times/mod.ts";
 
 /** The part of `Status` about raft. */
 export interface RaftStatus {

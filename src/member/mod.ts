@@ -125,16 +125,18 @@ export {
   type CredentialUse,
   LEASES_PER_STEP,
   type LoginError,
+  type QueueAccess,
+  type ReadError,
+  type StateFacade,
+} from "./facade/mod.ts";
+export {
   newestRevisionTime,
   offsetsOf,
   possibleTimes,
-  type QueueAccess,
-  type ReadError,
   revisionsAt,
   type RevisionTime,
-  type StateFacade,
   type TimedStretch,
-} from "./facade/mod.ts";
+} from "./times/mod.ts";
 export { InspectionError, type KeyHead, type SpaceUse } from "./inspection/mod.ts";
 export {
   type AdmittedWrite,

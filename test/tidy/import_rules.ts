@@ -99,6 +99,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "member/startup": memberPart("common", "database", "integrity", "cluster", "loop"),
   "member/leases": memberPart("common"),
   "member/tokens": memberPart("common"),
+  "member/times": memberPart(),
   "member/inspection": memberPart("common"),
   "member/namespaces": memberPart("common", "space", "loop"),
   "member/facade": memberPart(
@@ -111,6 +112,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     "tokens",
     "inspection",
     "namespaces",
+    "times",
   ),
   "member/stats": memberPart("common", "facade"),
   "member/provisioning": memberPart("common", "facade"),
@@ -126,6 +128,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     "tokens",
     "inspection",
     "namespaces",
+    "times",
     "facade",
     "stats",
     "provisioning",

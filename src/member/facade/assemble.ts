@@ -10,9 +10,8 @@ import type { Requests } from "../loop/mod.ts";
 import type { SpaceSubsystem } from "../space/mod.ts";
 import { AppliedOperations } from "./applied_operations.ts";
 import { LeaseDuties } from "../leases/mod.ts";
-import { recordsOf } from "./cluster_times.ts";
+import { recordsOf, RevisionTimes } from "../times/mod.ts";
 import { ResponseHeaders } from "./response_headers.ts";
-import { RevisionTimes } from "./revision_times.ts";
 import { StateFacade, type StateFacadeParts } from "./state_facade.ts";
 
 export interface FacadeLinks extends Pick<StateFacadeParts, "timeline" | "tokens" | "history"> {
@@ -74,6 +73,8 @@ export function assembleFacade(common: Common, links: FacadeLinks): FacadeSubsys
     path: `${options.dataDirectory}/member/times`,
     revision: () => keyspace.store.revision,
     whenDurable: links.whenDurable,
+    isFollowing: () => hasLeader() && !common.impairments.active.some(({ isUncounted }) => isUncounted),
+    catchUp: (settle) => requests.linearizableRead((error) => settle(error === undefined)),
   });
   const appliedOperations = new AppliedOperations({
     ...common,

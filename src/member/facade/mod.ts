@@ -6,19 +6,14 @@
  *
  * Read: callers (unidentified, guests, jwt_binding), logins (password_queue, verified_passwords), state_access,
  * open_credentials, watch_rights, response_headers, state_reads, result_sizes, state_leases, state_usage, maintenance_writes, plan_check
- * (capacity_forecast), applied_operations, revision_times (stretches, times_file, possible_times,
- * cluster_times), state_facade; assemble.
+ * (capacity_forecast), applied_operations, state_facade; assemble.
  */
 
-export { bestRecords } from "./cluster_times.ts";
 export type { LoginError } from "./logins.ts";
 export type { CredentialEnd, CredentialUse, QueueAccess } from "./open_credentials.ts";
-export { newestRevisionTime, type RevisionTime } from "./times_file.ts";
 export { StateFacade } from "./state_facade.ts";
 export type { ReadError } from "./state_reads.ts";
 export type { StateUsage } from "./state_usage.ts";
 export { LEASES_PER_STEP } from "./state_leases.ts";
 export { assembleFacade, type FacadeSubsystem } from "./assemble.ts";
 export { guestConditions } from "./guests.ts";
-export type { TimedStretch } from "./overlaps.ts";
-export { offsetsOf, possibleTimes, revisionsAt } from "./possible_times.ts";

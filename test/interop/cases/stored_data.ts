@@ -7,7 +7,7 @@ import { openObjects, withKeys } from "../../../src/cli/backup/objects.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { systemCompression } from "../../../src/io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk } from "../../../src/io/system/mod.ts";
-import { RevisionTimes } from "../../../src/member/facade/revision_times.ts";
+import { RevisionTimes } from "../../../src/member/times/revision_times.ts";
 import { IncarnationFile } from "../../../src/member/mod.ts";
 import {
   EXPORT_NAMES,
@@ -264,8 +264,9 @@ async function readTimes(folder: string): Promise<void> {
   const path = join(folder, "times");
   copyFileSync(join(folder, "data", "member", "times"), path);
   const parts = { clock: systemClock, disk: systemDisk, log: silentLogger, path };
-  const times = new RevisionTimes({ ...parts, revision: () => revision, whenDurable: () => Promise.resolve() });
-  await times.start();
+  const member = { revision: () => revision, whenDurable: () => Promise.resolve(), isFollowing: () => true };
+  const times = new RevisionTimes({ ...parts, ...member, catchUp: (settle) => settle(true) });
+  await times.start(Promise.resolve());
   const ms = times.timeOf(revision);
   await times.stop();
   ok(ms > 0 && ms <= Date.now() - IDLE_MS, "the notes in member/times were not read");

@@ -1,8 +1,8 @@
 import { partitionPoint } from "../../base/binary_search.ts";
-import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { TaskGroup } from "../../io/tasks.ts";
+import { LateRevisions, type LateRevisionsParts } from "./late_revisions.ts";
 import { offsetsOf, possibleTimes, revisionsAt } from "./possible_times.ts";
 import { hasSeen, type Stretch, Stretches } from "./stretches.ts";
 import { encodeTimes, NOTE_SIZE, readTimes, type RevisionTime, UNKNOWN } from "./times_file.ts";
@@ -14,11 +14,8 @@ const REVISION_TIMES_SAVE_MS = 10_000;
 /** The maximum number of notes. */
 const REVISION_TIMES_MAX = 65_536;
 
-export interface RevisionTimesParts {
-  readonly clock: Clock;
+export interface RevisionTimesParts extends LateRevisionsParts {
   readonly log: Logger;
-  /** Returns the store's current revision. */
-  readonly revision: () => number;
   /** Resolves once the WAL has the entries of all revisions so far. Rejects if it will not get them. */
   readonly whenDurable: () => Promise<unknown>;
   readonly disk: Disk;
@@ -58,8 +55,8 @@ export class RevisionTimes {
   readonly #tasks: TaskGroup;
   #saving: Promise<void> | undefined;
   #canSave = true;
-  /** The revisions with which this process has caught up. Their notes stay, because `recover` needs the latest time. */
-  #missed = { after: 0, upTo: 0 };
+  /** The notes of late revisions stay, because `recover` needs the latest time, and history ages by them. */
+  #late: LateRevisions | undefined;
   /** This is undefined until the file has been read. */
   #stretches: Stretches | undefined;
   /** The last stretch and its duration when the file was last written. */
@@ -70,14 +67,15 @@ export class RevisionTimes {
     this.#tasks = new TaskGroup(parts.clock);
   }
 
-  /** `whenCaughtUp` resolves once the member has the revisions that the cluster wrote while it was down. */
-  async start(whenCaughtUp?: Promise<void>): Promise<void> {
+  /** `whenReady` resolves once the member has the revisions that the cluster wrote while it was down. */
+  async start(whenReady: Promise<void>): Promise<void> {
     const { clock, disk, path, revision } = this.#parts;
     const current = revision();
-    void whenCaughtUp?.then(() => this.#missed = { after: current, upTo: revision() }, () => {});
+    const late = this.#late = new LateRevisions(this.#parts, whenReady);
     let earlier: readonly Stretch[] = [];
     await this.#tryOnDisk(async () => {
-      const { notes, stretches } = await readTimes(disk, path);
+      const { notes, stretches, lateSpans } = await readTimes(disk, path);
+      late.addEarlier(lateSpans, current);
       this.#notes = notes.filter((note) => note.revision <= current);
       // The file is rewritten if it is torn, or has notes of revisions that are not known to be committed yet.
       this.#savedCount = stretches.length > 0 && this.#notes.length === notes.length ? notes.length : 0;
@@ -87,7 +85,10 @@ export class RevisionTimes {
     // Revisions after the file's last note were written at some point before this start, so record an unknown time.
     if (current > (this.#notes.at(-1)?.revision ?? 0)) this.#notes.push({ revision: current, ms: UNKNOWN });
     this.#stretches = new Stretches(clock, earlier, revision());
-    this.#tasks.every(REVISION_TIMES_NOTE_MS, () => this.#note());
+    this.#tasks.every(REVISION_TIMES_NOTE_MS, () => {
+      late.check();
+      this.#note();
+    });
     this.#tasks.every(REVISION_TIMES_SAVE_MS, () => void (this.#isSaveDue && this.#save()));
   }
 
@@ -101,7 +102,7 @@ export class RevisionTimes {
 
   /** Returns when a revision was written, in milliseconds since 1970, or 0 if that is unknown. */
   timeOf(revision: number): number {
-    if (revision > this.#missed.after && revision <= this.#missed.upTo) return UNKNOWN;
+    if (this.#late?.has(revision)) return UNKNOWN;
     // A revision of the last second has no note yet, so the current time stands for it.
     if (revision > (this.#notes.at(-1)?.revision ?? Infinity)) return Math.round(this.#parts.clock.wallMs());
     return this.#notes[partitionPoint(this.#notes, (note) => note.revision < revision)]?.ms ?? UNKNOWN;
@@ -196,7 +197,7 @@ export class RevisionTimes {
     const { disk, path, whenDurable } = this.#parts;
     const from = this.#savedCount;
     const { all } = this.#stretches!;
-    const bytes = encodeTimes(this.#notes.slice(from), all);
+    const bytes = encodeTimes({ notes: this.#notes.slice(from), stretches: all, lateSpans: this.#late!.spans });
     this.#saved = { stretch: all.at(-1)!, durationMs: all.at(-1)!.durationMs };
     const written = from === 0 ? `${path}.tmp` : path;
     this.#savedCount = this.#notes.length;

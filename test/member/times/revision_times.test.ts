@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { RevisionTimes } from "../../../src/member/facade/revision_times.ts";
+import { RevisionTimes } from "../../../src/member/times/revision_times.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
@@ -20,9 +20,11 @@ async function startTimes(world: World, path = "times"): Promise<RevisionTimes> 
     path,
     revision,
     whenDurable: () => Promise.resolve(),
+    isFollowing: () => true,
+    catchUp: (settle) => settle(true),
     countMax: 1000,
   });
-  await clock.run(times.start());
+  await clock.run(times.start(Promise.resolve()));
   return times;
 }
 

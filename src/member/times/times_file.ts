@@ -1,16 +1,17 @@
 /**
  * The format of `member/times` (frozen). Every number is an f64, little-endian.
  *
- *     | revision | ms |  ...  | 0 | count |  | the STRETCH_FIELDS |  ...
- *       the notes, by revision                 `count` stretches
+ *     | revision | ms | ... | 0 | count | the STRETCH_FIELDS | ... | -1 | count | afterRevision | lastRevision | ...
+ *       the notes, by revision            `count` stretches                       `count` spans of late revisions
  *
  * A crash may tear the end of the file, so a reader takes what is valid. Releases up to 0.10.0 read the notes, and drop
- * the rest. They end the file with | 0 | ms |, which is ignored here.
+ * the rest. They end the file with | 0 | ms |, which is ignored here. 0.11.0 neither reads nor writes the spans.
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { readSmallFile } from "../../io/atomic_file.ts";
 import type { Disk } from "../../io/disk.ts";
+import type { RevisionSpan } from "./late_revisions.ts";
 import { type Stretch, STRETCH_FIELDS } from "./stretches.ts";
 
 /** A note that the revisions after the previous note, up to `revision`, had been written by the time `ms`. */
@@ -19,18 +20,27 @@ export interface RevisionTime {
   readonly ms: number;
 }
 
+export interface Times {
+  readonly notes: readonly RevisionTime[];
+  readonly stretches: readonly Stretch[];
+  readonly lateSpans: readonly RevisionSpan[];
+}
+
 /** The value of `ms` when the time is unknown. */
 export const UNKNOWN = 0;
 
+const SPANS_MARK = -1;
 const NUMBER_SIZE = 8;
 export const NOTE_SIZE = 2 * NUMBER_SIZE;
 
 /** Encodes the end of the file, from the first of `notes` on. */
-export function encodeTimes(notes: readonly RevisionTime[], stretches: readonly Stretch[]): Uint8Array {
+export function encodeTimes({ notes, stretches, lateSpans }: Times): Uint8Array {
   const numbers = [
     notes.flatMap(({ revision, ms }) => [revision, ms]),
     [0, stretches.length],
     stretches.flatMap((stretch) => STRETCH_FIELDS.map((field) => stretch[field])),
+    [SPANS_MARK, lateSpans.length],
+    lateSpans.flatMap(({ afterRevision, lastRevision }) => [afterRevision, lastRevision]),
   ].flat();
   const view = new DataView(new ArrayBuffer(numbers.length * NUMBER_SIZE));
   numbers.forEach((number, index) => view.setFloat64(index * NUMBER_SIZE, number, true));
@@ -38,7 +48,7 @@ export function encodeTimes(notes: readonly RevisionTime[], stretches: readonly 
 }
 
 /** Rejects with DiskError. */
-export async function readTimes(disk: Disk, path: string): Promise<{ notes: RevisionTime[]; stretches: Stretch[] }> {
+export async function readTimes(disk: Disk, path: string): Promise<Times> {
   const bytes = await readSmallFile(disk, path) ?? EMPTY_BYTES;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const numberAt = (index: number): number =>
@@ -55,10 +65,22 @@ export async function readTimes(disk: Disk, path: string): Promise<{ notes: Revi
   const stretches: Stretch[] = [];
   for (at += 2; stretches.length < count; at += STRETCH_FIELDS.length) {
     const stretch = Object.fromEntries(STRETCH_FIELDS.map((field, i) => [field, numberAt(at + i)])) as Stretch;
-    if (!follows(stretch, stretches.at(-1))) return { notes, stretches: [] };
+    if (!follows(stretch, stretches.at(-1))) return { notes, stretches: [], lateSpans: [] };
     stretches.push(stretch);
   }
-  return { notes, stretches };
+  return { notes, stretches, lateSpans: readSpans((index) => numberAt(at + index)) };
+}
+
+function readSpans(numberAt: (index: number) => number): RevisionSpan[] {
+  const count = numberAt(0) === SPANS_MARK ? numberAt(1) : 0;
+  const spans: RevisionSpan[] = [];
+  for (let at = 2; spans.length < count; at += 2) {
+    const [afterRevision, lastRevision] = [numberAt(at), numberAt(at + 1)];
+    const isInOrder = (spans.at(-1)?.lastRevision ?? 0) <= afterRevision && afterRevision < lastRevision;
+    if (!isInOrder || ![afterRevision, lastRevision].every(Number.isSafeInteger)) break;
+    spans.push({ afterRevision, lastRevision });
+  }
+  return spans;
 }
 
 /** Returns the file's newest note with a known time, or undefined if there is none. Rejects with DiskError. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { bestRecords, recordsOf } from "../../../src/member/facade/cluster_times.ts";
+import { bestRecords, recordsOf } from "../../../src/member/times/cluster_times.ts";
 import { SimulatedCluster } from "../../harness/cluster.ts";
 import { put, untilEqual } from "../cluster_support.ts";
 
@@ -49,4 +49,28 @@ test("a member gives no time for the changes that it missed, and dates later one
   await clock.advance(3000);
   expect([2, 3].map((revision) => late.running.timeOf(revision))).toEqual([0, 0]);
   expect(Math.abs(late.running.timeOf(4) - writtenMs)).toBeLessThan(1100);
+});
+
+test("a member gives no time for the changes during its partition, also after a restart", async () => {
+  const cluster = await SimulatedCluster.start(3);
+  const { clock } = cluster;
+  const leader = await cluster.untilLeader();
+  const [late] = cluster.others(leader);
+  await put(cluster, leader, "before", "");
+  await clock.advance(3000);
+  cluster.isolate(late);
+  await put(cluster, leader, "during", "");
+  await clock.advance(10_000);
+  cluster.network.heal();
+  await untilEqual(cluster);
+  await clock.advance(2000);
+  await put(cluster, leader, "after", "");
+  await clock.advance(3000);
+  const dated = () => [2, 3, 4].map((revision) => late.running.timeOf(revision) !== 0);
+  expect(dated()).toEqual([true, false, true]);
+  await cluster.wait(late.running.stop());
+  await cluster.restart(late);
+  await cluster.wait(late.running.whenReady);
+  await clock.advance(1000);
+  expect(dated()).toEqual([true, false, true]);
 });
