@@ -97,6 +97,11 @@ export function successor(key: Uint8Array): Uint8Array {
   return next;
 }
 
+/** Returns the `key` of a request for the keys from `start` on. Requests have no empty key, so it is then a zero byte. */
+export function firstKey(start: Uint8Array): Uint8Array {
+  return start.length > 0 ? start : Uint8Array.of(0);
+}
+
 /** Returns the `range_end` for all keys with `prefix`. It is a single zero byte if the range is open-ended. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   let length = prefix.length;

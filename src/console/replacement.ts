@@ -7,6 +7,7 @@
  */
 
 import { signal } from "@preact/signals";
+import { firstKey } from "../base/bytes.ts";
 import { attempt } from "../base/errors/attempt.ts";
 import { areForked, type FailoverLog } from "../base/history/forks.ts";
 import { compareMarks } from "../base/history/marks.ts";
@@ -25,7 +26,6 @@ interface History {
 
 /** Drafts survive a reload in the session storage, so the history to which they belong does too. */
 const STORAGE_KEY = "keelson.history";
-const FIRST_KEY = Uint8Array.of(0);
 
 let known: History | undefined = attempt(() => JSON.parse(sessionStorage.getItem(STORAGE_KEY)!)) ?? undefined;
 
@@ -75,7 +75,7 @@ async function compare(fresh: WhoAmIResponse, signal?: AbortSignal): Promise<voi
 async function hasGoneBack(fresh: WhoAmIResponse, reached: number, signal?: AbortSignal): Promise<boolean> {
   const start = fresh.permitted?.read[0]?.start;
   if (start === undefined || fresh.revision === 0n || fresh.revision >= reached) return false;
-  const { header } = await etcd.call(KV.range, { key: start.length > 0 ? start : FIRST_KEY, count_only: true }, {
+  const { header } = await etcd.call(KV.range, { key: firstKey(start), count_only: true }, {
     signal,
   });
   return header!.revision < reached;

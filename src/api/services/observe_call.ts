@@ -1,5 +1,5 @@
 /** What both phases of an Observe call share: its request, and the status with which it ends. */
-import { EMPTY_BYTES, prefixEnd } from "../../base/bytes.ts";
+import { EMPTY_BYTES, firstKey, prefixEnd } from "../../base/bytes.ts";
 import { detailsOf } from "../../base/errors/details.ts";
 import type { ObserveRequest } from "../../gen/keelson/v1/watch_pb.ts";
 import { Code, errorWithDetails, factsOf, ownError, type RpcError } from "../../transport/rpc/call/mod.ts";
@@ -42,7 +42,7 @@ export function withStandardCode(error: RpcError): RpcError {
 export function observedRange({ key, prefix }: ObserveRequest): KeyRange {
   if (key !== undefined && key.length > 0 && prefix === undefined) return { key, rangeEnd: EMPTY_BYTES };
   if (key === undefined && prefix !== undefined) {
-    return { key: prefix.length === 0 ? Uint8Array.of(0) : prefix, rangeEnd: prefixEnd(prefix) };
+    return { key: firstKey(prefix), rangeEnd: prefixEnd(prefix) };
   }
   throw ownError("INVALID_REQUEST", { detail: "set either a key that is not empty, or a prefix" });
 }

@@ -7,6 +7,7 @@
  * As text, an identity is a position without its revision (frozen: export files have it): `CLUSTER-MARKS`.
  */
 
+import { firstKey } from "../../base/bytes.ts";
 import { MEMBER_DIGITS, shortMarks } from "../../base/history/marks.ts";
 import { KeelsonWatch } from "../../client/messages/mod.ts";
 import type { Caller } from "../../client/mod.ts";
@@ -37,7 +38,7 @@ function marksOf(short: readonly string[]): IncarnationId["marks"] {
 /** Reads the cluster's identity with the permission to read `prefix`. Rejects with RollbackError and EtcdError. */
 export async function currentIdentity(caller: Caller, prefix: Uint8Array): Promise<IncarnationId> {
   const clusterId = (await currentHeader(caller, prefix)).cluster_id.toString(16);
-  const key = prefix.length > 0 ? prefix : Uint8Array.of(0);
+  const key = firstKey(prefix);
   const position = await ifOffered(withRetries(caller, () => firstPosition(caller, key)));
   return { clusterId, marks: parseIdentity(position ?? "")?.marks ?? {} };
 }

@@ -1,3 +1,4 @@
+import { INSPECT_PAGE_MAX } from "../../base/limits.ts";
 import { leaseIdOf } from "../../base/text/scalars.ts";
 import { Inspect, type ListedLease, type ListLeasesResponse } from "../../client/messages/mod.ts";
 import {
@@ -37,7 +38,7 @@ import { go, href, route } from "../route.ts";
 import { etcd, mayChange, permitted, who } from "../session.ts";
 
 /** The most leases on a page, and the most keys that are shown of one lease. */
-const PAGE_LENGTH = 1000;
+const PAGE_LENGTH = INSPECT_PAGE_MAX;
 const REFRESH_MS = 5000;
 
 function readerOf(signal: AbortSignal): Reader {

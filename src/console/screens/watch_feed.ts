@@ -1,6 +1,7 @@
 /** The events that the Watch screen has collected. They are still collected for a while after the user has left it. */
 
 import { batch, type Signal, signal } from "@preact/signals";
+import { firstKey } from "../../base/bytes.ts";
 import { timesOf } from "../../client/inspect/mod.ts";
 import { Inspect } from "../../client/messages/mod.ts";
 import type { Watch, WatchEvent } from "../../client/mod.ts";
@@ -16,7 +17,6 @@ const EVENTS_MAX = 1000;
 const EVENTS_SIZE_MAX = 50_000_000;
 /** The watches end this long after the user has left the screen, so that a forgotten tab does not load the member. */
 const AWAY_MS_MAX = 600_000;
-const FIRST_KEY = Uint8Array.of(0);
 
 /** One key, or the keys from `from` up to `to`. Without `to`, there is no end. */
 export type WatchedRange = { readonly key: Uint8Array } | { readonly from: Uint8Array; readonly to?: Uint8Array };
@@ -148,7 +148,7 @@ export class Feed {
 /** Resolves to the compact revision. If the data has been replaced, the feed is dropped first, which aborts `signal`. */
 async function oldestRevision(range: WatchedRange, signal: AbortSignal): Promise<number> {
   const key = "key" in range ? range.key : range.from;
-  const request = { key: key.length > 0 ? key : FIRST_KEY, before_revision: 1n };
+  const request = { key: firstKey(key), before_revision: 1n };
   let oldest = 0;
   await readThroughOutages(signal, async () => {
     await checkReplacement(signal);

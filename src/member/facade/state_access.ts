@@ -1,4 +1,4 @@
-import { prefixEnd } from "../../base/bytes.ts";
+import { firstKey, prefixEnd } from "../../base/bytes.ts";
 import { type KeySpan, unite } from "../../base/key_spans.ts";
 import type { Privilege } from "../../base/privileges.ts";
 import { type AuthError, failsToReduce, type Permission, type User } from "../../state/auth/mod.ts";
@@ -102,7 +102,7 @@ export class StateAccess {
 
   /** Like `checkRead`, for all keys with a prefix, which may be empty. */
   checkPrefixRead(caller: Caller, prefix: Uint8Array): AuthError | undefined {
-    return this.checkRead(caller, prefix.length === 0 ? Uint8Array.of(0) : prefix, prefixEnd(prefix));
+    return this.checkRead(caller, firstKey(prefix), prefixEnd(prefix));
   }
 
   /** Returns "not_reduced" if a grant meant to narrow a role's access would not do so. The read is linearizable. */

@@ -1,4 +1,4 @@
-import { compareBytes, isFromKey } from "../../base/bytes.ts";
+import { compareBytes, firstKey, isFromKey } from "../../base/bytes.ts";
 import { rangeSpan } from "../../base/key_spans.ts";
 import type { Handles } from "../../base/handles.ts";
 import type { WatchCancelRequest, WatchCreateRequest } from "../../gen/fields/etcdserverpb.ts";
@@ -119,7 +119,7 @@ export class WatchStream {
     const { startRevision } = request;
     if (startRevision < 0) return this.#reject(COMPACTED);
     if (denied !== undefined) return this.#reject(denied);
-    const key = request.key.length === 0 ? Uint8Array.of(0) : request.key;
+    const key = firstKey(request.key);
     const { rangeEnd } = request;
     const isOpen = isFromKey(rangeEnd);
     if (rangeEnd.length > 0 && !isOpen && compareBytes(key, rangeEnd) >= 0) return this.#reject(EMPTY_RANGE);

@@ -1,6 +1,6 @@
 /** Connects the commands that inspect keys to a member, and prints their tables. */
 
-import { utf8 } from "../../../base/bytes.ts";
+import { firstKey, utf8 } from "../../../base/bytes.ts";
 import { INSPECT_PAGE_MAX } from "../../../base/limits.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { timeoutSignal } from "../../../io/system/clock/mod.ts";
@@ -48,7 +48,7 @@ export async function openListing(invocation: Invocation): Promise<Session> {
  */
 export async function openInspection(invocation: Invocation, key: Uint8Array, instead: string): Promise<Session> {
   const first = await openListing(invocation);
-  const request = { key: key.length > 0 ? key : Uint8Array.of(0), count_only: true };
+  const request = { key: firstKey(key), count_only: true };
   const catchUp = (session: Session) =>
     session.checked(
       session.caller.call(KV.range, request, session.deadline()).catch((error: EtcdError) => {

@@ -1,9 +1,10 @@
 /** Keeps a long listing up to date by replacing one page of it at a time. */
 
 import { compareBytes } from "../../../base/bytes.ts";
+import { INSPECT_PAGE_MAX } from "../../../base/limits.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
 
-export const PAGE_LENGTH = 1000;
+export const PAGE_LENGTH = INSPECT_PAGE_MAX;
 
 export interface Listing<Entry> {
   readonly nodes: readonly Entry[];

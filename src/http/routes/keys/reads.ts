@@ -1,6 +1,6 @@
 /** GET and HEAD of a key, and of a page of a list. */
 
-import { concatBytes, prefixEnd, successor } from "../../../base/bytes.ts";
+import { concatBytes, firstKey, prefixEnd, successor } from "../../../base/bytes.ts";
 import { KV, type RangeRequest } from "../../../gen/etcdserverpb/kv_pb.ts";
 import { Inspect } from "../../../gen/keelson/v1/inspect_pb.ts";
 import type { Content, HttpRequest } from "../../exchange/mod.ts";
@@ -51,5 +51,5 @@ export async function listChildren(query: Query, calls: Calls): Promise<Content>
 /** The keys with a prefix, or those of them that follow `prefix + after`. */
 export function prefixRange(prefix: Uint8Array, after?: Uint8Array): KeyRange {
   const key = after === undefined ? prefix : successor(concatBytes([prefix, after]));
-  return { key: key.length === 0 ? Uint8Array.of(0) : key, rangeEnd: prefixEnd(prefix) };
+  return { key: firstKey(key), rangeEnd: prefixEnd(prefix) };
 }

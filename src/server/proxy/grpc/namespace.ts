@@ -8,7 +8,7 @@
 
 import { assert } from "../../../base/assert.ts";
 import { runThrough } from "../../../base/steps.ts";
-import { concatBytes, isFromKey } from "../../../base/bytes.ts";
+import { concatBytes, firstKey, isFromKey } from "../../../base/bytes.ts";
 import { countDepth, TXN_DEPTH_MAX } from "../../../transport/wire/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
 import * as messages from "../../../client/messages/mod.ts";
@@ -20,7 +20,6 @@ import type { Translation } from "./forward.ts";
 const CODECS: readonly Method<unknown, unknown>[] = [messages.KV, messages.Watch, messages.Lease, messages.Namespaces]
   .flatMap((service) => Object.values(service));
 
-const FIRST_KEY = Uint8Array.of(0);
 const EMPTY_KEY = new RpcError(Code.INVALID_ARGUMENT, "etcdserver: key is not provided");
 const TOO_MANY_OPERATIONS = new RpcError(Code.INVALID_ARGUMENT, "etcdserver: too many operations in txn request");
 
@@ -58,7 +57,7 @@ export class Namespace {
       rule(messages.Compare, (compare) => ({ ...range(compare), value: compare.value })),
       rule(messages.PutRequest, ({ key, value }) => ({ key: add(required(key)), value })),
       // In a watch request, an empty key means the smallest key.
-      rule(messages.WatchCreateRequest, (watch) => range(watch.key.length > 0 ? watch : { ...watch, key: FIRST_KEY })),
+      rule(messages.WatchCreateRequest, (watch) => range({ ...watch, key: firstKey(watch.key) })),
       // Translate only the request's `prefix` field, since the other keys of this RPC are relative to it.
       rule(messages.CheckPlanRequest, (request) => ({ prefix: add(request.prefix) })),
       rule(messages.KeyValue, ({ key, value }) => ({ key: remove(key), value })),
