@@ -9,6 +9,8 @@ const TIMEOUT_MS = 600_000;
  * revisions may fail too.
  */
 const DISPENSABLE = /^(create|allocate) data\/member\/wal\/\d+\.tmp|data\/member\/times/;
+/** Creating the preallocation mark may fail, because a WAL without it is only checked less strictly. */
+const MARK = /^create data\/member\/snap\/tmp\.wal-is-preallocated/;
 /** Writing the failover log may fail, because it is derived from the WAL. */
 const FAILOVER = /data\/member\/(tmp-)?failover/;
 /** A refresh of the database may fail. It can begin before the start has ended. */
@@ -31,7 +33,8 @@ test.each([1, 2])(
       const isLater = operation > startOperationCount && startOperationCount > 0;
       // The sync of a directory belongs to the rename before it.
       const subject = failed.startsWith("sync-directory") ? trace[trace.indexOf(failed) - 1] : failed;
-      const isDispensable = [DISPENSABLE, REFRESH, TRIM].some((kind) => kind.test(failed)) || FAILOVER.test(subject);
+      const isDispensable = [DISPENSABLE, MARK, REFRESH, TRIM].some((kind) => kind.test(failed)) ||
+        FAILOVER.test(subject);
       if (isDispensable || (isLater && DISPENSABLE_LATER.test(failed))) expect(failure).toBeUndefined();
       else expect(failure?.message ?? `no failure after ${failed.replace("EIO", "")}`).toContain("EIO");
     }
