@@ -24,6 +24,8 @@ const AXE = readFileSync(new URL("../../../node_modules/axe-core/axe.min.js", im
 const WIDE = { width: 1280, height: 800 };
 const NARROW = { width: 390, height: 780 };
 const THEMES = ["light", "dark"] as const;
+/** Firefox logs a connection that has failed as an error of the page, although the page handles it. */
+const FIREFOX_NETWORK_LOG = /^Firefox can.t establish a connection|^Cross-Origin Request Blocked/;
 const PICTURES = process.env["KEELSON_PICTURES"];
 
 /** `names` maps host names for the browser, in the syntax of `--host-resolver-rules`. */
@@ -97,7 +99,9 @@ export class Trial {
       this.failures.push(`${this.#current}: a script has run: ${dialog.message()}`);
       void dialog.dismiss();
     });
-    page.on("pageerror", (error) => this.failures.push(`${this.#current}: ${error.stack ?? error}`));
+    page.on("pageerror", (error) => {
+      if (!FIREFOX_NETWORK_LOG.test(error.message)) this.failures.push(`${this.#current}: ${error.stack ?? error}`);
+    });
     page.on("console", (message) => {
       const { url, lineNumber, columnNumber } = message.location();
       if (!/Content Security Policy|TrustedHTML|TrustedScript/i.test(message.text())) return;
