@@ -290,18 +290,23 @@ async function live(
   if (isLast) return;
   void watchAll(server, model);
   const calls: Promise<void>[] = [];
+  /** The writes that had no response while the member was working. */
+  const unanswered = new Set<Promise<void>>();
   const maintenance: Promise<void>[] = [];
   for (let wave = 0; wave < 8; wave++) {
     for (let count = 1 + random.below(5); count > 0; count--) {
-      calls.push(random.chance(0.15) ? read(server, model) : submit(server, model, random));
+      const isRead = random.chance(0.15);
+      const call = isRead ? read(server, model) : submit(server, model, random);
+      calls.push(call);
+      if (!isRead) unanswered.add(call);
+      call.then(() => server.fatal.length === 0 && unanswered.delete(call), () => {});
     }
     if (random.chance(0.1)) maintenance.push(tolerant(server.member.defragment()));
     if (random.chance(0.1)) maintenance.push(tolerant(readSnapshot(server, model)));
     for (let turns = random.below(12); turns > 0; turns--) await new Promise<void>((resolve) => clock.defer(resolve));
   }
-  const all = Promise.all(calls);
-  await Promise.race([all, server.failure]);
-  if (server.fatal.length > 0) return await giveUp(server, all, clock);
+  await Promise.race([Promise.all(calls), server.failure]);
+  if (server.fatal.length > 0) return await giveUp(server, unanswered, clock);
   await Promise.race([Promise.all(maintenance), server.failure]);
   if (server.fatal.length > 0) throw server.fatal[0];
   const state = describeState(server.member.keyspace);
@@ -312,10 +317,10 @@ async function live(
 }
 
 /** After a failure nothing more may be acknowledged, whatever time passes. Throws the failure. */
-async function giveUp(server: TestMember, calls: Promise<unknown>, clock: SimulatedClock): Promise<never> {
+async function giveUp(server: TestMember, calls: Iterable<Promise<unknown>>, clock: SimulatedClock): Promise<never> {
   let hasResponded = false;
   const late = server.startCall(KV.method.put, { key: keyOf(0) }).response;
-  for (const promise of [calls, late]) promise.then(() => hasResponded = true, () => hasResponded = true);
+  for (const promise of [...calls, late]) promise.then(() => hasResponded = true, () => hasResponded = true);
   for (let turns = 0; turns < 20; turns++) await new Promise<void>((resolve) => clock.defer(resolve));
   require(!hasResponded, () => "a call was answered after the member had given up");
   require(server.fatal.length === 1, () => `the member gave up ${server.fatal.length} times`);
