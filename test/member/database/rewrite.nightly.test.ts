@@ -104,7 +104,8 @@ class Story {
   }
 
   get rewriteCount(): number {
-    return this.log.with("saved snapshot to disk").filter(({ fields }) => fields.rewritten).length;
+    return ["saved snapshot to disk", "refreshed the database file"].flatMap((message) => this.log.with(message))
+      .filter(({ fields }) => fields.rewritten).length;
   }
 }
 
