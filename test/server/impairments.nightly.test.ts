@@ -112,6 +112,8 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
     const { message } = ApiError[error];
     // A probe makes this read for real, and the forced impairment does not keep it from succeeding.
     const isReady = check === "" || check === "linearizable_read";
+    // `status` asks whether the member names a leader, which it does although the impairment is forced.
+    const lacksTolerance = isUncounted && code !== "NO_LEADER";
     expect(await observeWith(code, !isUncounted)).toEqual({
       put: servesOnly ? message : "served",
       acceptsGrpc: turnsAway === undefined,
@@ -120,7 +122,7 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
       // As in etcd, a learner refuses health checks too.
       serverHealth: servesOnly === "onLearner" ? message : "served",
       summary: expect.stringMatching(
-        isUncounted ? /^Unhealthy|^Degraded.*no fault tolerance/ : /^Unhealthy|tolerates 1/,
+        lacksTolerance ? /^Unhealthy|^Degraded.*no fault tolerance/ : /^Unhealthy|tolerates 1/,
       ),
       autopilotCounts: !isUncounted,
       // A real alarm is found by the list of alarms instead.
