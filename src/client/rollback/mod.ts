@@ -39,7 +39,7 @@ export { checkPlan, type Findings, type PrefixOrigin } from "./check.ts";
 export { PrefixCheck } from "./prefix_check.ts";
 export { type Plan, planCreation, type PlanOptions, planRollback, type Summary } from "./plan.ts";
 export { type Deletions, type EarlierPlan, planOverwrite, planRest, planUndo, type ReplanOptions } from "./replan.ts";
-export { type Cluster, ifOffered, withRetries } from "./requests.ts";
+export { type Cluster, ifOffered, isOverQuota, withRetries } from "./requests.ts";
 export { currentHeader, currentRevision, historySource, type Source, type Stored } from "./source.ts";
 export type { Spool } from "./spool.ts";
 export { readTenants, type Tenants } from "./tenants.ts";

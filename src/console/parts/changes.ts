@@ -17,7 +17,7 @@ import { ask } from "./ask.tsx";
 import { type KeyChange, readKey, writeKeys } from "./attempts/mod.ts";
 import { count, counted } from "./format.ts";
 import { shownKey } from "./names.ts";
-import type { Written } from "./write.tsx";
+import { Unfinished, type Written } from "./write.tsx";
 import { call, writer } from "./writer.ts";
 
 /** The most keys that one transaction reads: the default of --max-txn-ops. */
@@ -172,14 +172,19 @@ async function restoreAll(source: Source): Promise<void> {
   async function* leased(): ReturnType<Source> {
     for await (const page of source()) yield page.filter(({ lease }) => lease !== 0n);
   }
+  const unfinished = new Unfinished(`${keys} had a lease and stayed deleted. ${existing}`);
   ask({
     title: `Restore ${keys} that had a lease?`,
     text: "A key returns to its lease if that still exists, and otherwise never expires. A lock or an election that " +
       "its holder has given up would then block other clients.",
     action: `Restore ${keys}`,
-    run: async () => ({ text: `Restored ${counted((await create(leased, ANY_LEASE)).createdCount, "key")}` }),
+    run: async () => {
+      const { createdCount } = await create(leased, ANY_LEASE);
+      unfinished.onFinished?.();
+      return { text: `Restored ${counted(createdCount, "key")}` };
+    },
   });
-  throw new Error(`${keys} had a lease and stayed deleted. ${existing}`);
+  throw unfinished;
 }
 
 /** Creates the keys page by page, to limit memory use. `skippedCount` counts those that were left out for a lease. */

@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { EtcdError } from "../../client/mod.ts";
-import { RollbackError } from "../../client/rollback/mod.ts";
+import { isOverQuota, RollbackError } from "../../client/rollback/mod.ts";
 import { explain, isOutage, sessionUser, writeCount } from "../session.ts";
 import { followedBy } from "./format.ts";
 import { dismissNotice, notify } from "./notice.tsx";
@@ -106,6 +106,7 @@ function takeBack(undo: NonNullable<Written["undo"]>, unconfirmed: Unconfirmed):
   const onProblem = (problem: string, error: unknown) => {
     const isFailedRequest = error instanceof EtcdError || error instanceof RollbackError;
     const text = followedBy(`${of}: ${problem}`, isFailedRequest ? advice : undefined);
+    if (error instanceof Unfinished) error.onFinished = dismissNotice;
     notify(text, { undo: mayPass(error) ? offer(undo, unconfirmed) : undefined });
   };
   void write(async () => {
@@ -117,10 +118,16 @@ function takeBack(undo: NonNullable<Written["undo"]>, unconfirmed: Unconfirmed):
   }, { onProblem, unconfirmed });
 }
 
-/** Whether a repetition may end otherwise: after an outage, an unknown outcome, or an exceeded quota. */
+/** A write has left its rest to a question. If it is an Undo, it stays on offer, since the user may cancel that. */
+export class Unfinished extends Error {
+  /** The write calls this once it has written the rest. */
+  onFinished: (() => void) | undefined;
+}
+
+/** Whether a repetition may end otherwise: after an outage, an unknown outcome, an exceeded quota, or a question. */
 function mayPass(error: unknown): boolean {
-  const isFull = error instanceof RollbackError && error.kind === "quota";
-  return isOutage(error) || mayBeWritten(error) || isFull;
+  const isFull = isOverQuota(error) || (error instanceof RollbackError && error.kind === "quota");
+  return isOutage(error) || mayBeWritten(error) || isFull || error instanceof Unfinished;
 }
 
 /** Holds the unconfirmed attempts of a form for as long as it is shown. */

@@ -6,7 +6,7 @@
 import { latin1 } from "../../base/bytes.ts";
 import type { Init, Method } from "../../client/messages/mod.ts";
 import { EtcdError, isOutcomeUnknown } from "../../client/mod.ts";
-import type { Cluster } from "../../client/rollback/mod.ts";
+import { type Cluster, isOverQuota } from "../../client/rollback/mod.ts";
 import { checkReplacement, replacementCount } from "../replacement.ts";
 import { etcd, learnWho } from "../session.ts";
 
@@ -120,7 +120,9 @@ async function findInSameHistory<Result>(attempt: Attempt<Result>): Promise<Find
 
 function isUnanswered(error: unknown): boolean {
   // The client doubts even a refusal, because a browser may resend a request. The refusal itself is then the cause.
-  return error instanceof EtcdError && isOutcomeUnknown(error.cause instanceof EtcdError ? error.cause : error);
+  const first = error instanceof EtcdError && error.cause instanceof EtcdError ? error.cause : error;
+  // A member can report an exceeded quota for a write that it has applied, but it never applies one afterwards.
+  return first instanceof EtcdError && isOutcomeUnknown(first) && !isOverQuota(first);
 }
 
 /**

@@ -3,10 +3,15 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { Auth } from "../../../src/client/messages/mod.ts";
+import { Auth, Maintenance } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { runInShell } from "./commands.ts";
+import { typeInto } from "./person.ts";
 import { check, pause, sees, type Trial } from "./trial.ts";
+
+const ACTIVATE = 1;
+const DEACTIVATE = 2;
+const NOSPACE = 1;
 
 function press(page: Page, name: string): Promise<void> {
   return page.getByRole("button", { name, exact: true }).last().click();
@@ -42,6 +47,25 @@ export async function advice(trial: Trial): Promise<void> {
     check(status.includes("the quota has free space") && !status.includes("compaction"), status);
     await press(page, "Disarm the alarm");
     await sees(page, /^The alarm is disarmed\.$/);
+  });
+
+  await trial.run("an Undo that the quota refuses is not in doubt, and stays on offer", async () => {
+    await etcd.put("note", "old");
+    await open("keys?key=note");
+    await press(page, "Edit");
+    await typeInto(page.locator(".cm-content"), "new");
+    await press(page, "Save");
+    await sees(page, "Saved as revision");
+    const alarm = (action: 1 | 2) => etcd.call(Maintenance.alarm, { action, alarm: NOSPACE, memberID: 1n });
+    await alarm(ACTIVATE);
+    await press(page, "Undo");
+    await page.locator(".notice", { hasText: "The quota is exceeded" }).waitFor();
+    check(await page.getByText("may still have been made").count() === 0, "the refusal is in doubt");
+    await alarm(DEACTIVATE);
+    await pause(page);
+    await press(page, "Undo");
+    await sees(page, "Undid the change");
+    check((await etcd.get("note"))?.text() === "old", "the value is not back");
   });
 
   await trial.run("a namespace's limit is refused if it is 0, and may have a thousands separator", async () => {

@@ -2,7 +2,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { KV, Namespaces } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { typeInto } from "./person.ts";
-import { check, sees, type Trial } from "./trial.ts";
+import { check, pause, sees, type Trial } from "./trial.ts";
 
 /** The rollback of a namespace: preview, a conflict, undo, errors, and a read-only console. */
 export async function rollback(trial: Trial): Promise<void> {
@@ -66,8 +66,12 @@ export async function rollback(trial: Trial): Promise<void> {
     await press("Undo");
     await sees(page, /1 key had a lease and stayed deleted/);
     check(await etcd.get("locks/nightly") === undefined, "the lock is back");
+    await press("Cancel");
+    await pause(page);
+    await press("Undo");
     await press("Restore 1 key");
     await sees(page, "Restored 1 key");
+    check(await page.getByText("stayed deleted").count() === 0, "the key is still said to be deleted");
     await lease.revoke();
     check(await etcd.get("locks/nightly") === undefined, "the lock is permanent");
     await page.goto(`${url}/console/#/namespaces?name=acme`);
