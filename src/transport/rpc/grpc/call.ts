@@ -362,7 +362,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
       // Reset the stream instead of sending a status. Trailers would have to wait behind the queued data, or cut a
       // message in two.
       this.#close(cause.code);
-      this.stream.reset(ErrorCode.CANCEL);
+      this.stream.reset(this.stream.abandonCode);
     }
     this.#tellCancelled(cause);
   }

@@ -296,7 +296,7 @@ export class Http2Connection implements ByteStreamListener {
         if (nowMs - sinceMs >= STALL_MS) stream.reset(ErrorCode.NO_ERROR);
       } else if (nowMs - sinceMs >= stallLimitMs(isInTheWay, isUnread && !stream.mayPause)) {
         if (isInTheWay) this.#evictStalled(stream);
-        else stream.abort(ErrorCode.CANCEL);
+        else stream.abort(stream.abandonCode);
       }
     }
     if (requestMovedMs > -Infinity) this.#budget.refuseBlockingRequests(nowMs - requestMovedMs);
@@ -312,8 +312,7 @@ export class Http2Connection implements ByteStreamListener {
 
   #evictStalled(stream: Http2Stream): void {
     this.#budget.noteRefusal();
-    // INTERNAL_ERROR is used because etcd's clients resume their watches after it.
-    if (stream.endsAtDrain) stream.reset(ErrorCode.INTERNAL_ERROR);
+    if (stream.endsAtDrain) stream.reset(stream.abandonCode);
     stream.evict();
   }
 
@@ -408,8 +407,11 @@ export class Http2Connection implements ByteStreamListener {
 
   #stopStreams(): void {
     for (const stream of this.#streams.values()) {
-      stream.handler!.onAbort("stopping");
-      stream.reset(ErrorCode.CANCEL);
+      // A response that is partly sent ends with the connection. Clients repeat a read after that, but not after a reset.
+      const isCut = stream.queuedSize > 0;
+      if (isCut) this.#streams.close(stream, false);
+      stream.handler!.onAbort(isCut ? "lost" : "stopping");
+      stream.reset(stream.abandonCode);
     }
     this.#turns.clear();
   }

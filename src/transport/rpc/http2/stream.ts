@@ -254,6 +254,14 @@ export class Http2Stream extends SendQueue {
     this.#table.close(this, !this.isRemoteEnded);
   }
 
+  /**
+   * The code with which this server resets a stream that it gives up. etcd's clients resume their watches after
+   * INTERNAL_ERROR, but end them for good after CANCEL.
+   */
+  get abandonCode(): ErrorCode {
+    return this.endsAtDrain ? ErrorCode.INTERNAL_ERROR : ErrorCode.CANCEL;
+  }
+
   /** Resets the stream, and tells its handler. */
   abort(code: ErrorCode): void {
     this.reset(code);

@@ -238,8 +238,30 @@ describe("sending", () => {
     })], { budget: new Budget(200_000) });
     const id = peer.open("/t.T/Send");
     expect(causes).toEqual([noBufferSpace({ refusedLimit: "share" }).message]);
-    expect((await peer.answer(id)).reset).toBe(ErrorCode.CANCEL);
+    expect((await peer.answer(id)).reset).toBe(ErrorCode.INTERNAL_ERROR);
     expect(server.budget.used).toBe(0);
+  });
+
+  test("that is unread when the server stops never ends with CANCEL, after which Go's client gives up", async () => {
+    const large = new Uint8Array(200_000);
+    const { peer, server, clock } = serve([
+      bidi("/t.T/Watch", (call) => void call.send(large)),
+      bidi("/t.T/Ended", (call) => {
+        call.send(large);
+        call.fail(Code.UNAVAILABLE, "no leader");
+      }),
+      { kind: "unary", path: "/t.T/Range", handle: (call) => call.reply(large) },
+    ]);
+    const ids = [peer.open("/t.T/Watch"), peer.open("/t.T/Ended"), peer.call("/t.T/Range", "")];
+    await peer.settled();
+    const drained = server.drain(700);
+    await clock.advance(10_000);
+    await drained;
+    const resets = [];
+    for (const id of ids) resets.push((await peer.answer(id)).reset);
+    // The other two end with the connection, which clients report as UNAVAILABLE.
+    expect(resets).toEqual([ErrorCode.INTERNAL_ERROR, undefined, undefined]);
+    expect([peer.stream.isEnded, server.budget.used]).toEqual([true, 0]);
   });
 
   test("a body keeps its place between messages", async () => {
