@@ -76,7 +76,7 @@ test("an older member fails a revocation, and is reported once anything is revok
     OverviewResponseSchema,
     (await cluster.wait(root.stream(Inspect.method.overview, {}).receive())) as Uint8Array,
   );
-  expect(overview.summary).toEndWith(`tolerates 1 failure; revoked certificates are accepted by ${follower.name}`);
+  expect(overview.summary).toEndWith(`tolerates 1 failure; revoked certificates may be accepted by ${follower.name}`);
   expect(overview.findings.filter(({ code }) => code === "REVOCATIONS_UNENFORCED")).toHaveLength(1);
 });
 

@@ -298,8 +298,8 @@ export const MEMBER_ROWS = {
   ],
   REVOCATIONS_UNENFORCED: [
     "lapse",
-    "are not enforced by {members}: etcd and older releases of Keelson accept revoked certificates",
-    "upgrade or remove those members. Until then, stop them or keep clients away from them",
+    "are not enforced by {members}: etcd and older releases of Keelson accept a revoked certificate unless their CRL lists it",
+    "upgrade or remove those members. Until then, give them a CRL with these certificates, or keep clients away from them. A CRL does not end this finding, because it cannot be checked from here",
   ],
   SETTING_PENDING: ["warning", "has reloaded a changed setting that is not in effect[: {settings}]", RESTART_REMEDY],
   RELOAD_FAILING: [

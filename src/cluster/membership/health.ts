@@ -220,7 +220,7 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
   return [
     ...idle.length > 0 ? [`${idle.join(", ")} does not serve`] : [],
     ...members.filter(({ response }) => response !== undefined).flatMap(flawOf),
-    ...unenforced ? [fill("revoked certificates are accepted by {members}", unenforced.facts)] : [],
+    ...unenforced ? [fill("revoked certificates may be accepted by {members}", unenforced.facts)] : [],
     ...tenantConditions.some(({ effect }) => effect === "refusal") ? ["tenants' puts are refused"] : [],
   ];
 }
