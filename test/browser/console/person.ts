@@ -23,7 +23,12 @@ export async function tabTo(page: Page, target: Locator): Promise<void> {
   await target.waitFor();
   for (let count = 0; count < TAB_STOPS_MAX; count++) {
     if (await target.evaluate((element) => element.matches(":focus"))) return;
-    await page.keyboard.press("Tab");
+    // In Firefox, Tab does not wrap around: the focus leaves the page after its last control.
+    const goesBack = await target.evaluate((element) =>
+      navigator.userAgent.includes("Firefox") && document.activeElement !== document.body &&
+      (element.compareDocumentPosition(document.activeElement!) & Node.DOCUMENT_POSITION_FOLLOWING) !== 0
+    );
+    await page.keyboard.press(goesBack ? "Shift+Tab" : "Tab");
   }
   throw new Error(`Tab never reaches ${target}`);
 }

@@ -25,7 +25,8 @@ const WIDE = { width: 1280, height: 800 };
 const NARROW = { width: 390, height: 780 };
 const THEMES = ["light", "dark"] as const;
 /** Firefox logs a connection that has failed as an error of the page, although the page handles it. */
-const FIREFOX_NETWORK_LOG = /^Firefox can.t establish a connection|^Cross-Origin Request Blocked/;
+const FIREFOX_NETWORK_LOG =
+  /^(?:Firefox can.t establish a connection|The connection to ws|Cross-Origin Request Blocked)/;
 const PICTURES = process.env["KEELSON_PICTURES"];
 
 /** `names` maps host names for the browser, in the syntax of `--host-resolver-rules`. */
