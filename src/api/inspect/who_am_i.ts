@@ -8,9 +8,6 @@ import { type Caller, type Member, usersOf } from "../../member/mod.ts";
 /** Whether the console is served at /console/, and whether it may write. */
 export type ConsoleSetting = "on" | "read-only" | "off";
 
-/** A digest is the checksum of an entry that the caller may have no right to read, so it gets only a part. */
-const DIGEST_DIGITS = 4;
-
 const MODES = { on: ConsoleMode.ON, "read-only": ConsoleMode.READ_ONLY, off: ConsoleMode.OFF };
 
 export interface ServedPages {
@@ -33,10 +30,11 @@ export function whoAmI(
   const names = typeof users === "string" ? [] : users.map(({ username }) => username);
   const [user = ""] = names;
   const isKnown = !access.restricts(caller) || user !== "";
+  const isAdmin = access.checkAdmin(caller) === undefined;
   return {
     user,
     isAccessControlEnabled: access.isEnabled,
-    isAdmin: access.checkAdmin(caller) === undefined,
+    isAdmin,
     consoleMode: MODES[served.console?.() ?? "off"],
     hasHttpKeys: served.hasHttpKeys,
     grpcUrl: isKnown ? served.grpcUrl : "",
@@ -45,7 +43,7 @@ export function whoAmI(
     clusterId: member.clusterId,
     marks: marksText(member.marks),
     revision: isKnown ? BigInt(member.facade.revision) : 0n,
-    logSummary: isKnown ? summaryOf(member.failoverLog) : "",
+    logSummary: isKnown ? summaryOf(member.failoverLog, isAdmin) : "",
     memberId: member.id,
     memberName: isKnown ? member.name : "",
     permitted: isKnown ? { read: access.spansOf(caller, "read"), write: access.spansOf(caller, "write") } : {},
@@ -53,7 +51,8 @@ export function whoAmI(
   };
 }
 
-function summaryOf({ ranges, commit }: FailoverLog): string {
-  const recent = recentRanges(ranges).map((range) => ({ ...range, digest: range.digest?.slice(-DIGEST_DIGITS) }));
+/** A digest is the checksum of an entry, so only a caller that may read everything gets it. */
+function summaryOf({ ranges, commit }: FailoverLog, isAdmin: boolean): string {
+  const recent = recentRanges(ranges).map((range) => isAdmin ? range : { ...range, digest: range.digest && "" });
   return JSON.stringify({ ranges: recent, commit });
 }

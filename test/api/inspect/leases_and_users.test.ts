@@ -88,6 +88,15 @@ test("a user learns its own permissions as united spans, and a stranger learns n
   await member.stop();
 });
 
+test("WhoAmI gives the checksums of entries only to root", async () => {
+  const member = await TestMember.start();
+  await enableAccess(member, { bob: ["r a-b"] });
+  const digestOf = async (user: string) =>
+    JSON.parse((await member.call(whoAmI, {}, await logIn(member, user))).logSummary).ranges.at(-1).digest;
+  expect([await digestOf("root"), await digestOf("bob")]).toEqual([expect.stringMatching(/^[0-9a-f]+$/), ""]);
+  await member.stop();
+});
+
 test("WhoAmI has the cluster's marks, and for a user the revision", async () => {
   const member = await withLeases([[1n, "a", "b"]]);
   await enableAccess(member, { bob: ["r a-b"] });
