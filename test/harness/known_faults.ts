@@ -15,7 +15,7 @@ export interface KnownFault {
 export const KNOWN_FAULTS = {
   "A write times out although its member is healthy": {
     file: "interop/cases/degraded.ts",
-    symptom: "Calls at a follower time out after only one end of its connections was reset.",
+    symptom: "Calls at a follower time out, or its waiting locks end, after only one end of its connections was reset.",
   },
   "A token expires early": {
     file: "simulation/world/failovers.ts",

@@ -146,7 +146,8 @@ export const degradedOneEnd: Case = {
         load.calls.filter((call) => isExposed(call) && call.kind.startsWith("gRPC ")),
       );
     };
-    const symptom = /^a one-ended reset:(\n.*timed out.*)+$/;
+    const symptom =
+      /^a one-ended reset:(\n.*timed out.*|\n.*no leader \(gRPC (Lock|Campaign)(, gRPC (Lock|Campaign))?\))+$/;
     // About every second attempt meets the race, so all of these miss it in one run of 2,000.
     const line = await expectFailure("A write times out although its member is healthy", symptom, reset, {
       attemptsMax: 12,
