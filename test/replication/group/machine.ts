@@ -92,10 +92,15 @@ export class Machine {
     this.#disk = isPowerLost ? this.#disk.crash(this.#diskOptions()) : this.#disk.kill(this.#diskOptions());
   }
 
-  /** Resolves after the time of one operation. It never does if the process ends before that. */
-  operate(kind: "wal" | "files"): Promise<void> {
-    const { scheduler, random } = this.#context;
+  /** Returns `#operate` for the other files of the process that runs now, whose code may go on after it is killed. */
+  fileOperation(): () => Promise<void> {
     const disk = this.#disk;
+    return () => this.#operate("files", disk);
+  }
+
+  /** Resolves after the time of one operation. It never does if the process that has `disk` ends before that. */
+  #operate(kind: "wal" | "files", disk: SimulatedDisk = this.#disk): Promise<void> {
+    const { scheduler, random } = this.#context;
     const endMs = Math.max(scheduler.nowMs, this.stalledUntilMs[kind]) + random.between(0, this.latencyMs);
     return new Promise((resolve) => scheduler.at(endMs, () => disk === this.#disk && resolve()));
   }
@@ -106,7 +111,7 @@ export class Machine {
   }
 
   #diskOptions(): SimulatedDiskOptions {
-    const latency = ({ kind }: { kind: string }) => kind === "sync" ? this.operate("wal") : Promise.resolve();
+    const latency = ({ kind }: { kind: string }) => kind === "sync" ? this.#operate("wal") : Promise.resolve();
     return { seed: this.#context.random.below(1 << 30), latency };
   }
 }

@@ -55,6 +55,7 @@ export class Process {
   readonly #context: Context;
   readonly #machine: Machine;
   readonly #opened: Opened;
+  readonly #operate: () => Promise<void>;
   readonly #turn = { startMs: 0, isPast: () => this.#context.random.chance(0.5) };
   readonly #reads = new Map<number, { readonly committed: number; readonly onSuccess?: () => void }>();
   #isScheduled = false;
@@ -65,6 +66,7 @@ export class Process {
     const { setup, random, fail } = context;
     const { id, database } = machine;
     [this.#context, this.#machine, this.#opened, this.id, this.program] = [context, machine, opened, id, program];
+    this.#operate = machine.fileOperation();
     machine.stored!.ordersChanges = program === "keelson";
     const log = new RaftLog(opened.start.index, opened.start.term);
     const commit = restartCommit(opened.hardState, database.index);
@@ -101,7 +103,7 @@ export class Process {
       honorsFences: (peer) => program !== "etcd" && around.honorsFences(id, peer),
       holdsWrites: () => isFull() && random.chance(0.5),
       reconfiguration: { take: () => false, propose() {} },
-      saveSnapshot: ({ index }) => machine.operate("files").then(() => void machine.snapFiles.add(index)),
+      saveSnapshot: ({ index }) => this.#operate().then(() => void machine.snapFiles.add(index)),
       discardSnapshot: (snapshot) => machine.discard(snapshot),
       machine: {
         addInputs() {},
@@ -167,7 +169,7 @@ export class Process {
       const durable = await this.driver.whenDurable(this.replica.applied);
       await this.#writeDatabase(durable);
       if (isRefresh) return;
-      await this.#machine.operate("files");
+      await this.#operate();
       await this.driver.recordCheckpoint(durable.value);
       this.#context.coverage.count("checkpoints");
       await this.#machine.purge(this.#opened.wal);
@@ -262,7 +264,7 @@ export class Process {
 
   async #writeDatabase({ value }: Pick<Durable<Snapshot>, "value">): Promise<void> {
     this.#machine.checkBehindWal(value);
-    await this.#machine.operate("files");
+    await this.#operate();
     this.#machine.database = value;
   }
 
@@ -271,7 +273,7 @@ export class Process {
     if (this.isStopped) return;
     await this.#writeDatabase({ value: snapshot });
     this.#machine.discard(snapshot);
-    await this.#machine.operate("files");
+    await this.#operate();
     if (this.isStopped) return;
     this.#setState(snapshot);
     this.replica.isInstalling = false;
